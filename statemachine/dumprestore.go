@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"encoding/binary"
 	"errors"
 	"slices"
 
@@ -44,8 +45,16 @@ func (m *Machine) dumpKey(_ *Command, it *item, dst []byte) []byte {
 	case it.size() > int64(m.maxReply()):
 		return m.refuse(dst, ErrorDumpTooLarge)
 	}
-	v := m.st.exportValue(it)
-	return appendBytes(dst, v.Payload())
+	var v rdb.Value
+	if it.paged() { // exportValue would copy it
+		for _, piece := range it.content().Pieces(0, int(it.size())) {
+			v.Elements = append(v.Elements, piece)
+		}
+	} else {
+		v = m.st.exportValue(it)
+	}
+	payload := v.Payload()
+	return joined(binary.AppendUvarint(append(dst, byte(ResultBytes)), uint64(len(payload))), payload)
 }
 
 // parsePayload decodes a payload and converts the times of stream consumers to log time.

@@ -52,18 +52,18 @@ func (s *state) exportValue(it *item) (v rdb.Value) {
 	case collection.KindString:
 		add(it.value())
 	case collection.KindList:
-		v.Kind = rdb.List
+		v.Kind, v.Elements = rdb.List, make([][]byte, 0, it.list().Len())
 		for _, e := range it.list().Ascend(0) {
 			add(codec.BytesOf(e))
 		}
 	case collection.KindSet:
-		v.Kind = rdb.Set
+		v.Kind, v.Elements = rdb.Set, make([][]byte, 0, it.set().Len())
 		it.set().Each(func(name, _ []byte) bool { return add(name) })
 	case collection.KindHash:
-		v.Kind, v.FieldExpiry = rdb.Hash, s.fieldExpiries(it)
+		v.Kind, v.Elements, v.FieldExpiry = rdb.Hash, make([][]byte, 0, 2*it.dict().Len()), s.fieldExpiries(it)
 		it.dict().Each(func(name, data []byte) bool { return add(name, data) })
 	case collection.KindZSet:
-		v.Kind = rdb.ZSet
+		v.Kind, v.Elements = rdb.ZSet, make([][]byte, 0, 2*it.dict().Len())
 		it.dict().Each(func(name, score []byte) bool { return add(score, name) })
 	case collection.KindStream:
 		v = it.stream().Export()
@@ -78,6 +78,7 @@ func (s *state) fieldExpiries(it *item) (list []int64) {
 		return nil
 	}
 	d := it.dict()
+	list = make([]int64, 0, d.Len())
 	d.Each(func(name, _ []byte) bool {
 		list = append(list, s.toWall(d.Deadline(name)))
 		return true

@@ -88,10 +88,29 @@ func write(w io.Writer, version int, src Source) (Layout, error) {
 }
 
 // Payload encodes a whole value as DUMP does, in the oldest version that holds it.
+// The elements of a String are concatenated.
 func (v *Value) Payload() []byte {
 	encoding, version := v.encoding()
-	b := make([]byte, 0, v.Size()+2*len(v.Elements)+32)
+	b := make([]byte, 0, v.payloadBound())
 	return seal(v.appendBody(append(b, encoding), encoding), version)
+}
+
+// payloadBound returns an upper bound of the size of Payload, so that a large one is allocated once.
+func (v *Value) payloadBound() int {
+	const (
+		frame     = 64 // type, count, version and checksum, and a few bytes for the caller's own header
+		maxLength = 9
+	)
+	n := frame + maxLength*len(v.FieldExpiry)
+	for _, e := range v.Elements {
+		if n += len(e) + 2; len(e) >= 1<<14 {
+			n += maxLength
+		}
+	}
+	if v.Kind == Stream {
+		n += v.streamBound()
+	}
+	return n
 }
 
 // FunctionPayload encodes the sources of function libraries as FUNCTION DUMP does.
@@ -124,7 +143,10 @@ func (v *Value) appendBody(dst []byte, encoding byte) []byte {
 	count := len(v.Elements) / v.Kind.Width()
 	switch encoding {
 	case typeString:
-		return appendString(dst, v.Elements[0])
+		dst = appendLength(dst, totalLen(v.Elements))
+		for _, piece := range v.Elements {
+			dst = append(dst, piece...)
+		}
 	case typeStream, typeStreamCounters:
 		return v.appendStream(dst, encoding)
 	case typeZSet:

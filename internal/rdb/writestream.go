@@ -18,6 +18,24 @@ func appendRawID(dst []byte, id ID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, id.MS), id.Seq)
 }
 
+// streamBound returns an upper bound of the bytes that appendStream writes.
+func (v *Value) streamBound() int {
+	// The most that the encoding adds to names and values, in bytes.
+	const counters, node, entry, field, group, consumer, pending = 80, 48, 30, 4, 48, 24, 49
+	n := counters + node
+	for _, e := range v.Entries {
+		n += entry + field*len(e.Fields) + totalLen(e.Fields)
+	}
+	n += (len(v.Entries)/nodeEntries + 2*n/nodeBytes) * node // doubled for the longer headers of long fields
+	for _, g := range v.State.Groups {
+		n += group + len(g.Name)
+		for _, c := range g.Consumers {
+			n += consumer + len(c.Name) + pending*len(c.Pending)
+		}
+	}
+	return n
+}
+
 func (v *Value) appendStream(dst []byte, encoding byte) []byte {
 	var nodes [][]Entry
 	start, size := 0, 0
@@ -28,8 +46,9 @@ func (v *Value) appendStream(dst []byte, encoding byte) []byte {
 		}
 	}
 	dst = appendLength(dst, len(nodes))
+	var p packer
 	for _, entries := range nodes {
-		dst = appendNode(dst, entries)
+		dst = p.appendNode(dst, entries)
 	}
 	s := v.State
 	dst = appendID(appendLength(dst, len(v.Entries)), s.Last)
@@ -47,8 +66,8 @@ func (v *Value) appendStream(dst []byte, encoding byte) []byte {
 	return dst
 }
 
-func appendNode(dst []byte, entries []Entry) []byte {
-	var p packer
+func (p *packer) appendNode(dst []byte, entries []Entry) []byte {
+	p.body, p.count = p.body[:0], 0
 	base := entries[0]
 	p.int(int64(len(entries)))
 	p.int(0) // deleted entries
@@ -90,7 +109,11 @@ func sameNames(a, b [][]byte) bool {
 // appendGroup appends a group in the encoding typeStreamCounters.
 func appendGroup(dst []byte, g Group) []byte {
 	dst = appendLength(appendID(appendString(dst, g.Name), g.Last), g.Read)
-	var all []Pending
+	count := 0
+	for _, c := range g.Consumers {
+		count += len(c.Pending)
+	}
+	all := make([]Pending, 0, count)
 	for _, c := range g.Consumers {
 		all = append(all, c.Pending...)
 	}

@@ -1,6 +1,8 @@
 package stream
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/internal/rdb"
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 )
@@ -8,6 +10,7 @@ import (
 // Export returns the stream as a value that aliases it.
 func (s *Stream) Export() rdb.Value {
 	v := rdb.Value{Kind: rdb.Stream, State: &rdb.StreamState{Last: rdb.ID(s.Last), MaxDeleted: rdb.ID(s.Removed), Added: s.Added}}
+	v.Entries = slices.Grow(v.Entries, s.Length)
 	s.Ascend(MinID, func(e Entry) bool {
 		fields := make([][]byte, 2*e.Pairs)
 		names, body := e.names, e.body
@@ -28,10 +31,11 @@ func (s *Stream) Export() rdb.Value {
 		out := rdb.Group{Name: codec.BytesOf(g.Name), Last: rdb.ID(g.Last), Read: g.Read}
 		for _, c := range s.Members(&g) {
 			owner := rdb.Consumer{Name: codec.BytesOf(c.Name), Seen: c.Seen}
-			for _, id := range s.ownedBy(c.number) {
-				d, _ := s.pending.Get(Delivery{Group: g.Number, ID: id})
-				owner.Pending = append(owner.Pending, rdb.Pending{ID: rdb.ID(id), At: d.At, Count: d.Times})
-			}
+			owner.Pending = slices.Grow(owner.Pending, c.Pending)
+			s.DeliveriesTo(&c, MinID, func(d Delivery) bool {
+				owner.Pending = append(owner.Pending, rdb.Pending{ID: rdb.ID(d.ID), At: d.At, Count: d.Times})
+				return true
+			})
 			out.Consumers = append(out.Consumers, owner)
 		}
 		v.State.Groups = append(v.State.Groups, out)
