@@ -3,6 +3,10 @@ package collection
 import (
 	"cmp"
 	"slices"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/raftkv/raftkv/statemachine/internal/codec"
 )
 
 // batch is how many members are added or removed at once.
@@ -31,12 +35,32 @@ func SetFrom(each func(f func(member []byte) bool)) Set {
 }
 
 // Union is a new set with all members.
-func Union(list []Set) Set {
-	return SetFrom(func(f func([]byte) bool) {
-		for _, s := range list {
-			s.Members(f)
-		}
-	})
+func Union(list []Set) Set { return unionExcept(list, nil) }
+
+// unionExcept returns a new set with the members of list that none of others has.
+// A large result shares the bytes of its members with the large sets that they come from.
+func unionExcept(list, others []Set) Set {
+	out := Set{&Content{Kind: KindSet}}
+	var queue [][]byte
+	queued := 0 // bytes
+	for _, from := range list {
+		from.Members(func(member []byte) bool {
+			switch {
+			case slices.ContainsFunc(others, func(s Set) bool { return s.Has(member) }):
+			case out.Large != nil && from.Large != nil:
+				out.Large.(*Fields).put(pair{xxh3.Hash(member), codec.StringOf(member), uint32(len(member))})
+			default:
+				queue = append(queue, member)
+				if queued += len(member) + FieldOverhead; queued > flatBytes {
+					out.Add(queue)
+					queue, queued = queue[:0], 0
+				}
+			}
+			return true
+		})
+	}
+	out.Add(queue)
+	return out
 }
 
 // Subtract is a new set with what none of the others has.
@@ -47,18 +71,14 @@ func Subtract(first Set, others []Set) Set {
 	}
 	if n*(len(others)+1)/2 > all {
 		// Fewer steps, and what it is kept as is what Redis has after the same steps.
-		out := SetFrom(first.Members)
+		out := Union([]Set{first})
 		for _, s := range others {
 			batches(s.Members, func(members [][]byte) { out.Remove(members) })
 		}
 		return out
 	}
 	slices.SortStableFunc(others, func(a, b Set) int { return cmp.Compare(b.Len(), a.Len()) })
-	return SetFrom(func(f func([]byte) bool) {
-		first.Members(func(member []byte) bool {
-			return slices.ContainsFunc(others, func(s Set) bool { return s.Has(member) }) || f(member)
-		})
-	})
+	return unionExcept([]Set{first}, others)
 }
 
 // CountCommon returns how many names all the collections have, up to limit unless that is 0, and how many
