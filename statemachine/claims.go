@@ -26,9 +26,9 @@ const (
 	takeIt
 )
 
-func claimVerdict(s *stream.Stream, g *stream.Group, x *claim, id stream.ID, now int64) (d stream.Delivery, e stream.Entry, v verdict) {
+func claimVerdict(s *stream.Stream, entries *stream.Finder, g *stream.Group, x *claim, id stream.ID, now int64) (d stream.Delivery, e stream.Entry, v verdict) {
 	d, has := s.Delivery(g.Number, id)
-	_, e, there := s.Find(id)
+	_, e, there := entries.Find(id)
 	switch {
 	case !there && has:
 		return d, e, forgetIt
@@ -89,9 +89,9 @@ func (m *Machine) xclaim(c *Command, it *item, dst []byte) []byte {
 	if dst, bad := m.elementTooLarge(it, nil, c.Args[2:3], dst); bad {
 		return dst
 	}
-	changes := g.Last.Less(x.last)
+	changes, entries := g.Last.Less(x.last), it.stream().Finder()
 	for i := 0; i < len(ids) && !changes; i++ {
-		_, _, v := claimVerdict(it.stream(), &g, &x, ids[i], now)
+		_, _, v := claimVerdict(it.stream(), entries, &g, &x, ids[i], now)
 		changes = v != leaveIt
 	}
 	if !changes {
@@ -104,7 +104,7 @@ func (m *Machine) xclaim(c *Command, it *item, dst []byte) []byte {
 			s.SetGroup(g)
 		}
 		for _, id := range ids {
-			switch d, e, v := claimVerdict(s, &g, &x, id, now); v {
+			switch d, e, v := claimVerdict(s, entries, &g, &x, id, now); v {
 			case forgetIt:
 				s.Ack(&g, id)
 			case takeIt:
@@ -201,6 +201,7 @@ func (m *Machine) xautoClaim(c *Command, it *item, dst []byte) []byte {
 	var taken []stream.Delivery
 	p, gone := m.newPage(0), m.newPage(0)
 	var lost []stream.ID
+	entries := s.Finder()
 	p.fill(func() {
 		count, tries := c.Seq, 10*min(c.Seq, 1<<60)
 		next, taken, lost, *gone = stream.ID{}, make([]stream.Delivery, 0, p.expected), lost[:0], page{most: gone.most}
@@ -210,7 +211,7 @@ func (m *Machine) xautoClaim(c *Command, it *item, dst []byte) []byte {
 				return false
 			}
 			tries--
-			switch _, e, v := claimVerdict(s, &g, &x, d.ID, now); v {
+			switch _, e, v := claimVerdict(s, entries, &g, &x, d.ID, now); v {
 			case forgetIt:
 				gone.id(d.ID)
 				lost = append(lost, d.ID)

@@ -267,10 +267,11 @@ func deliverNew(s *stream.Stream, g *stream.Group, x stream.Consumer, p *page, n
 func deliverAgain(s *stream.Stream, g *stream.Group, x stream.Consumer, p *page, now int64, after stream.ID) {
 	from, _ := after.Next()
 	var again []stream.Delivery
+	entries := s.Finder()
 	p.fill(func() {
 		again = make([]stream.Delivery, 0, p.expected)
 		s.DeliveriesTo(&x, from, func(d stream.Delivery) bool {
-			_, e, there := s.Find(d.ID)
+			_, e, there := entries.Find(d.ID)
 			if !there {
 				return p.lost(d.ID)
 			}

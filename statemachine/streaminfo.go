@@ -1,6 +1,8 @@
 package statemachine
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/statemachine/internal/stream"
 )
 
@@ -81,61 +83,95 @@ func (m *Machine) xinfoFull(c *Command, it *item, dst []byte) []byte {
 		return appendError(dst, errNoKey)
 	}
 	s, start := it.stream(), len(dst)
+	groups := groupsInfo{st: m.st, of: s, count: c.Num, most: m.maxReply(), sizing: true}
+	groups.all()
 	i := info{appendArray(dst, 18)}
 	i.numbers(s)
 	p := m.newPage(c.Num)
+	p.trailing = min(groups.size(), groups.most)
 	p.fill(func() { s.Ascend(stream.MinID, p.add) })
 	i.name("entries")
 	i.b = p.append(i.b)
-	if !s.HadGroups() {
-		i.list("groups", 0)
-		return i.b
-	}
 	i.list("groups", s.GroupCount())
-	s.EachGroup(func(g stream.Group) bool {
-		i.group(m, s, &g, c.Num)
-		p.full = p.full || len(i.b)-start > m.maxReply()
-		return !p.full
-	})
-	if p.full {
+	if s.HadGroups() && p.full || s.GroupCount() > 0 && len(i.b)-start+groups.size() > m.maxReply() {
 		return m.refuse(i.b[:start], "ERR this is more than %d bytes; use COUNT", m.maxReply())
 	}
-	return i.b
+	if groups.dropped == 0 {
+		return append(i.b, groups.b...)
+	}
+	groups.b, groups.sizing = slices.Grow(i.b, groups.size()), false
+	groups.all()
+	return groups.b
 }
 
-func (i *info) group(m *Machine, s *stream.Stream, g *stream.Group, count int64) {
-	st := m.st
+// groupsInfo writes the groups of XINFO STREAM FULL. Like page.fill, it measures a large result before writing it.
+type groupsInfo struct {
+	info
+	st    *state
+	of    *stream.Stream
+	count int64 // of each list of pending entries; below 1 there is no limit
+	most  int   // bytes at which measuring stops
+
+	sizing  bool
+	dropped int // bytes that were measured and not kept
+}
+
+func (i *groupsInfo) size() int { return i.dropped + len(i.b) }
+
+// more is called between elements, and reports whether to continue.
+func (i *groupsInfo) more() bool {
+	if i.sizing && len(i.b) >= largeResultBytes {
+		i.b, i.dropped = i.b[:0], i.size()
+	}
+	return !i.sizing || i.size() <= i.most
+}
+
+// pending begins a list of pending entries, and returns how many of them must follow.
+func (i *groupsInfo) pending(n int) int {
+	i.int("pel-count", int64(n))
+	if i.count > 0 {
+		n = int(min(int64(n), i.count))
+	}
+	i.list("pending", n)
+	return n
+}
+
+func (i *groupsInfo) all() {
+	i.of.EachGroup(func(g stream.Group) bool {
+		i.group(&g)
+		return i.more()
+	})
+}
+
+func (i *groupsInfo) group(g *stream.Group) {
 	i.b = appendArray(i.b, 14)
 	i.name("name")
 	i.b = appendBytes(i.b, g.Name)
 	i.id("last-delivered-id", g.Last)
-	i.progress(s, g)
-	i.int("pel-count", int64(g.Pending))
-	i.name("pending")
-	p := m.newPage(count)
-	s.Deliveries(g, stream.MinID, func(d stream.Delivery) bool {
-		p.b = appendBytes(appendID(appendArray(p.b, 4), d.ID), d.To.Consumer)
-		p.b = appendInt(appendInt(p.b, st.toWall(d.At)), d.Times)
-		p.n++
-		return p.n != p.count && len(p.b) <= p.most
+	i.progress(i.of, g)
+	left := i.pending(g.Pending)
+	i.of.Deliveries(g, stream.MinID, func(d stream.Delivery) bool {
+		i.b = appendBytes(appendID(appendArray(i.b, 4), d.ID), d.To.Consumer)
+		i.b = appendInt(appendInt(i.b, i.st.toWall(d.At)), d.Times)
+		left--
+		return left > 0 && i.more()
 	})
-	i.b = p.append(i.b)
-	members := s.Members(g)
+	members := i.of.Members(g)
 	i.list("consumers", len(members))
 	for _, x := range members {
+		if !i.more() {
+			return
+		}
 		i.b = appendArray(i.b, 8)
 		i.name("name")
 		i.b = appendBytes(i.b, x.Name)
-		i.int("seen-time", st.toWall(x.Seen))
-		i.int("pel-count", int64(x.Pending))
-		i.name("pending")
-		p := m.newPage(count)
-		s.DeliveriesTo(&x, stream.MinID, func(d stream.Delivery) bool {
-			p.b = appendInt(appendInt(appendID(appendArray(p.b, 3), d.ID), st.toWall(d.At)), d.Times)
-			p.n++
-			return p.n != p.count && len(p.b) <= p.most
+		i.int("seen-time", i.st.toWall(x.Seen))
+		left := i.pending(x.Pending)
+		i.of.DeliveriesTo(&x, stream.MinID, func(d stream.Delivery) bool {
+			i.b = appendInt(appendInt(appendID(appendArray(i.b, 3), d.ID), i.st.toWall(d.At)), d.Times)
+			left--
+			return left > 0 && i.more()
 		})
-		i.b = p.append(i.b)
 	}
 }
 

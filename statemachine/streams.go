@@ -274,6 +274,7 @@ type page struct {
 	most  int   // bytes
 	full  bool  // one more would not have fitted
 
+	trailing int  // bytes that the caller will append to a large page
 	sizing   bool // in the first walk of fill
 	skipped  int  // estimated bytes that this walk left out
 	expected int  // entries, in the second walk
@@ -288,7 +289,7 @@ func (p *page) fill(walk func()) {
 	walk()
 	if p.sizing = false; p.skipped > 0 {
 		const enclosing = 1 << 10 // for the rest of the reply, see joined
-		*p = page{b: make([]byte, 0, len(p.b)+p.skipped+enclosing), count: p.count, most: p.most, expected: int(p.n)}
+		*p = page{b: make([]byte, 0, len(p.b)+p.skipped+p.trailing+enclosing), count: p.count, most: p.most, expected: int(p.n)}
 		walk()
 	}
 }

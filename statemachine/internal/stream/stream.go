@@ -148,16 +148,32 @@ func (s *Stream) drop(c *chunk) {
 }
 
 // chunkOf is the one where the entry is, if there is any; nil if that is before all.
-func (s *Stream) chunkOf(id ID) (c *chunk) {
-	s.chunks.Descend(&chunk{first: id}, func(x *chunk) bool {
+func (s *Stream) chunkOf(id ID) *chunk { return s.chunkAt(&chunk{first: id}) }
+
+// chunkAt is chunkOf for key.first.
+func (s *Stream) chunkAt(key *chunk) (c *chunk) {
+	s.chunks.Descend(key, func(x *chunk) bool {
 		c = x
 		return false
 	})
 	return c
 }
 
-func (s *Stream) Find(id ID) (in *chunk, e Entry, ok bool) {
-	if in = s.chunkOf(id); in == nil || in.last.Less(id) {
+func (s *Stream) Find(id ID) (in *chunk, e Entry, ok bool) { return s.Finder().Find(id) }
+
+// Finder looks up many entries of a stream. Stream.Find allocates a search key for each.
+type Finder struct {
+	of  *Stream
+	key chunk
+}
+
+// Finder returns a Finder, which stays valid when the stream changes.
+func (s *Stream) Finder() *Finder { return &Finder{of: s} }
+
+// Find is Stream.Find.
+func (f *Finder) Find(id ID) (in *chunk, e Entry, ok bool) {
+	f.key.first = id
+	if in = f.of.chunkAt(&f.key); in == nil || in.last.Less(id) {
 		return nil, e, false
 	}
 	in.each(func(x Entry) bool {
