@@ -49,24 +49,17 @@ func TestLargeRepliesAllocateAtMostTwiceTheirSize(t *testing.T) {
 	}
 	k := newTalker(t, addr)
 	k.call("set", "string", strings.Repeat("v", 4<<20))
+	k.say("copy string paged")
+	k.say("setbit paged 0 1")
 	k.call("hset", "wide", "f", strings.Repeat("v", 20_000))
 	k.say("xgroup create stream noack 0")
 	k.say("xgroup create stream g 0")
 	k.measure(t, "xreadgroup group g "+strings.Repeat("c", 200)+" streams stream >")
-	atMost := func(factor int, requests ...string) {
-		for _, request := range requests {
-			size, allocated := newTalker(t, addr).measure(t, request)
-			if t.Logf("%.2f times %d bytes: %.50s", float64(allocated)/float64(size), size, request); size < 1<<20 || allocated > factor*size {
-				t.Errorf("want a large reply and a factor of at most %d", factor)
-			}
-		}
-	}
-	// These build an intermediate value first.
-	atMost(3, "dump list", "sunion set", "sdiff set none", "sort list alpha", "zunion 1 zset", "xread block 1 streams stream 0")
-	atMost(4, "xinfo stream stream full count 0")
-	atMost(2,
+	for _, request := range []string{
+		"dump string", "dump paged", "dump list", "dump hash", "dump set", "dump zset", "dump stream",
+		"sunion set", "sdiff set none", "sort list alpha", "zunion 1 zset",
 		"get string", "getrange string 1 -2", "mget string string", "getdel string", "keys *",
-		"hgetall hash", "hkeys hash", "hvals hash", "hrandfield hash 15000 withvalues", "hmget wide"+strings.Repeat(" f", 200),
+		"hgetall hash", "hkeys hash", "hvals hash", "hrandfield hash 15000 withvalues", "hmget wide" + strings.Repeat(" f", 200),
 		"smembers set", "srandmember set -20000", "sinter set set", "spop set 20000",
 		"lrange list 0 -1", "lrange list 1 -2", "lpop list 10000", "lmpop 1 list left count 10000",
 		"zrange zset 0 -1", "zrange zset 1 -2 withscores", "zrandmember zset 15000",
@@ -74,8 +67,12 @@ func TestLargeRepliesAllocateAtMostTwiceTheirSize(t *testing.T) {
 		"zpopmin zset 10000", "zmpop 1 zset max count 10000",
 		"xrange stream - +", "xrevrange stream + - count 15000", "xread streams stream 0",
 		"xreadgroup group noack c noack streams stream >",
-		"xpending stream g - + 20000",
-	)
-	// These also rewrite the pending entries.
-	atMost(3, "xreadgroup group g "+strings.Repeat("c", 200)+" streams stream 0", "xautoclaim stream g other 0 0 count 20000")
+		"xpending stream g - + 20000", "xinfo stream stream full count 0", "xread block 1 streams stream 0",
+		"xreadgroup group g " + strings.Repeat("c", 200) + " streams stream 0", "xautoclaim stream g other 0 0 count 20000",
+	} {
+		size, allocated := newTalker(t, addr).measure(t, request)
+		if t.Logf("%.2f times %d bytes: %.50s", float64(allocated)/float64(size), size, request); size < 1<<20 || allocated > 2*size {
+			t.Error("want a large reply and a factor of at most 2")
+		}
+	}
 }
