@@ -116,6 +116,12 @@ func (in *input) repeat(n uint64, f func()) {
 func (in *input) each(f func()) { in.repeat(in.length(), f) }
 
 func (in *input) string() []byte {
+	// Most strings are short and already buffered.
+	if b := in.buf[in.pos:]; in.err == nil && len(b) > 0x40 && b[0] < 0x40 {
+		end := 1 + int(b[0])
+		in.pos += end
+		return b[1:end:end]
+	}
 	switch first := in.byte(); first {
 	case 0xc0, 0xc1, 0xc2:
 		return decimal(in.signed(1 << (first & 3)))

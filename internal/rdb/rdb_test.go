@@ -155,8 +155,11 @@ func TestLargeValuesComeInParts(t *testing.T) {
 	}
 	hash.FieldExpiry = make([]int64, 500)
 	hash.FieldExpiry[250] = 7
-	for _, v := range []Value{hash, stream} {
+	for _, v := range []Value{hash, stream, {Kind: Hash, Elements: hash.Elements}, {Kind: List, Elements: hash.Elements}} {
 		payload, parts, more := v.Payload(), 0, false
+		if len(payload) > v.payloadBound() {
+			t.Errorf("%v: %d bytes, above the bound of %d", v.Kind, len(payload), v.payloadBound())
+		}
 		err := ReadPayload(payload, func(r *Record) error {
 			if r.Continued != more || r.Size() > 2*partBytes {
 				t.Errorf("%v: part %d has %d bytes, continued %v", v.Kind, parts, r.Size(), r.Continued)
@@ -173,6 +176,17 @@ func TestLargeValuesComeInParts(t *testing.T) {
 		if _, err := ParsePayload(payload, 1000); !errors.Is(err, ErrTooLarge) {
 			t.Errorf("%v above the limit: %v", v.Kind, err)
 		}
+	}
+}
+
+func TestCountInPayloadDoesNotDecideAllocation(t *testing.T) {
+	for _, count := range []uint64{2, 1 << 24, 1 << 63} {
+		payload := seal(append(appendLength([]byte{typeHash}, count), 0, 0), versionRedis5)
+		fuzztest.Bounded(t, len(payload), 1<<20, 100, func() {
+			if _, err := ParsePayload(payload, maxString); !errors.Is(err, ErrDamaged) {
+				t.Errorf("%d fields: %v", count, err)
+			}
+		})
 	}
 }
 

@@ -130,8 +130,9 @@ func (d *decoder) trailer() {
 // elements, at one extra byte each, exceed limit, the error is ErrTooLarge.
 func ParsePayload(payload []byte, limit int) (v Value, err error) {
 	var parts [][][]byte
-	fields := 0
-	err = readPayload(payload, limit, func(r *Record) error {
+	d, fields := openPayload(payload, limit), 0
+	d.whole = true
+	err = d.payload(func(r *Record) error {
 		if limit -= r.Size() + len(r.Elements) + len(r.Entries); limit < 0 {
 			return ErrTooLarge
 		}
@@ -148,7 +149,9 @@ func ParsePayload(payload []byte, limit int) (v Value, err error) {
 		v.State, v.Feature = r.State, r.Feature
 		return nil
 	})
-	if len(parts) > 1 {
+	if err == nil && d.all != nil {
+		v.Elements = d.all
+	} else if len(parts) > 1 {
 		v.Elements = slices.Concat(parts...)
 	}
 	return v, err
@@ -156,7 +159,7 @@ func ParsePayload(payload []byte, limit int) (v Value, err error) {
 
 // ReadPayload decodes a reply of DUMP in parts, as Read does. The records have no key.
 func ReadPayload(payload []byte, yield func(*Record) error) error {
-	return readPayload(payload, maxString, yield)
+	return openPayload(payload, maxString).payload(yield)
 }
 
 // ParseFunctionPayload returns the sources in a reply of FUNCTION DUMP. limit bounds their total size.
@@ -188,8 +191,8 @@ func openPayload(payload []byte, limit int) *decoder {
 	return d
 }
 
-func readPayload(payload []byte, limit int, yield func(*Record) error) error {
-	d := openPayload(payload, limit)
+// payload decodes the one value that the input must be.
+func (d *decoder) payload(yield func(*Record) error) error {
 	d.yield = yield
 	d.value(d.byte())
 	if d.has(1) || d.empty() {

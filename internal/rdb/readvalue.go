@@ -19,6 +19,19 @@ type decoder struct {
 	version int
 	size    int // of Record
 	yield   func(*Record) error
+
+	whole bool     // the caller joins the parts, and buf is the whole input
+	all   [][]byte // if not nil, the elements of all parts are consecutive ranges of it
+}
+
+// members is each for a collection with width elements per member.
+func (d *decoder) members(width uint64, f func()) {
+	n := d.length()
+	if most := min(len(d.buf)-d.pos, d.limit); d.whole && n <= uint64(max(most, 0))/width { // an element takes at least a byte
+		d.all = make([][]byte, n*width)
+		d.Elements = d.all[:0]
+	}
+	d.repeat(n, f)
 }
 
 // reserve accounts for elements about to be added, and first yields the current part if it is full.
@@ -26,7 +39,11 @@ func (d *decoder) reserve(elements [][]byte) {
 	if d.size >= partBytes && d.err == nil {
 		d.More = true
 		d.fail(d.yield(&d.Record))
-		d.Value, d.Continued, d.More, d.size = Value{Kind: d.Kind, Elements: slices.Grow([][]byte(nil), len(d.Elements))}, true, false, 0
+		next := d.Elements[len(d.Elements):]
+		if d.all == nil {
+			next = slices.Grow([][]byte(nil), len(d.Elements))
+		}
+		d.Value, d.Continued, d.More, d.size = Value{Kind: d.Kind, Elements: next}, true, false, 0
 	}
 	d.size += totalLen(elements) + sliceHeader*len(elements)
 }
@@ -48,7 +65,9 @@ func (d *decoder) finish() {
 func (d *decoder) add(k Kind, member ...[]byte) {
 	d.Kind = k
 	d.reserve(member)
-	d.Elements = append(d.Elements, member...)
+	for _, e := range member { // faster than one append for so few
+		d.Elements = append(d.Elements, e)
+	}
 }
 
 func (d *decoder) addScored(member []byte, score float64) {
@@ -112,7 +131,7 @@ func (d *decoder) value(encoding uint64) {
 	case typeString:
 		d.add(String, d.string())
 	case typeList:
-		d.each(func() { d.add(List, d.string()) })
+		d.members(1, func() { d.add(List, d.string()) })
 	case typeListZiplist:
 		d.addPacked(List, 1, d.ziplist())
 	case typeListZiplists:
@@ -120,7 +139,7 @@ func (d *decoder) value(encoding uint64) {
 	case typeListListpacks:
 		d.each(d.listNode)
 	case typeSet:
-		d.each(func() { d.add(Set, d.string()) })
+		d.members(1, func() { d.add(Set, d.string()) })
 	case typeIntset:
 		d.addPacked(Set, 1, d.intset())
 	case typeSetListpack:
@@ -128,13 +147,13 @@ func (d *decoder) value(encoding uint64) {
 	case typeZSetText:
 		d.each(func() { d.addScored(d.string(), d.textScore()) })
 	case typeZSet:
-		d.each(func() { d.addScored(d.string(), math.Float64frombits(d.little(8))) })
+		d.members(2, func() { d.addScored(d.string(), math.Float64frombits(d.little(8))) })
 	case typeZSetZiplist:
 		d.addPacked(ZSet, 2, d.ziplist())
 	case typeZSetListpack:
 		d.addPacked(ZSet, 2, d.listpack())
 	case typeHash:
-		d.each(func() { d.add(Hash, d.string(), d.string()) })
+		d.members(2, func() { d.add(Hash, d.string(), d.string()) })
 	case typeHashZiplist:
 		d.addPacked(Hash, 2, d.ziplist())
 	case typeHashListpack:

@@ -1,11 +1,13 @@
 package resp_test
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"strings"
 	"testing"
 
+	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/resp"
 	"github.com/raftkv/raftkv/server/resp/resptest"
 )
@@ -37,6 +39,29 @@ func BenchmarkServer(b *testing.B) {
 					}
 				}
 			})
+		}
+	}
+}
+
+func BenchmarkRestoreHash(b *testing.B) {
+	hset := []string{"hset", "hash"}
+	for i := range 100_000 {
+		hset = append(hset, fmt.Sprint("m", i), "v")
+	}
+	addr, _ := resptest.Start(b, resptest.NewMemory(), resp.Config{})
+	nc, out := dial(b, addr), make([]byte, len("+OK\r\n"))
+	nc.Write(wire.AppendRequest(wire.AppendRequest(nil, hset...), "dump", "hash"))
+	var size int
+	replies := bufio.NewReader(nc)
+	fmt.Fscanf(replies, ":100000\n$%d\n", &size)
+	dump := make([]byte, size+len("\r\n"))
+	io.ReadFull(replies, dump)
+	in := wire.AppendRequest(nil, "restore", "key", "0", string(dump[:size]), "replace")
+	b.ReportAllocs()
+	for b.Loop() {
+		nc.Write(in)
+		if _, err := io.ReadFull(nc, out); err != nil || out[0] != '+' {
+			b.Fatalf("%q, %v", out, err)
 		}
 	}
 }

@@ -14,15 +14,17 @@ import (
 // manyElements is above all limits of the flat and packed forms.
 const manyElements = 2048
 
+func comparePairs(a, b pair) int {
+	if a.hash != b.hash {
+		return cmp.Compare(a.hash, b.hash)
+	}
+	return strings.Compare(a.name(), b.name())
+}
+
 // sortPairs puts pairs into the order of the tree: by radix sort on the byte of their hashes at shift, and the lower ones.
 func sortPairs(all []pair, shift int) {
 	if len(all) < 32 || shift < 0 {
-		slices.SortFunc(all, func(a, b pair) int {
-			if a.hash != b.hash {
-				return cmp.Compare(a.hash, b.hash)
-			}
-			return strings.Compare(a.name(), b.name())
-		})
+		slices.SortFunc(all, comparePairs)
 		return
 	}
 	var next, end [256]int

@@ -94,7 +94,9 @@ func (t *Fields) put(f pair) (old pair, replaced bool) {
 
 // fill adds many at once, in the order of the tree: in any other each would be looked for in memory that no cache has.
 func (t *Fields) fill(all []pair) {
-	sortPairs(all, 56)
+	if !slices.IsSortedFunc(all, comparePairs) { // DUMP writes a large hash in this order
+		sortPairs(all, 56)
+	}
 	for _, f := range all {
 		t.put(f)
 	}
