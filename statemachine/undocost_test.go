@@ -56,10 +56,47 @@ func TestRollbackMemoryIsBounded(t *testing.T) {
 				}
 			}
 			transaction("all keys, then a write", true, append(edits, marker)...)
+			if name == "keys" {
+				transaction("DEL, then a write", true, deletion, marker)
+			}
 			transaction("one key many times", false, append(slices.Repeat(edits[:1], 100), marker)...)
 			transaction("a write, then all keys", !tc.removes, append([]Command{marker}, edits...)...)
 			transaction("a write, then DEL", false, marker, deletion)
 		})
+	}
+}
+
+// Whether a transaction is refused belongs to MemoryLevel: another verdict needs a new level.
+func TestLargeRemovalIsRefusedOnlyWhileItIsRevocable(t *testing.T) {
+	const members, removed = 250_000, 5000
+	r, write, read := levelled(t), cmd(OpSet, "done", "1"), cmd(OpGet, "done")
+	for from := 0; from < members; from += 1000 {
+		add := []string{"z"}
+		for i := from; i < from+1000; i++ {
+			add = append(add, string(scored(float64(i))), fmt.Sprint(i))
+		}
+		r.quick(cmd(OpZAdd, add...))
+	}
+	r.fill()
+	removal := cmd(OpZRemRange, "z")
+	removal.Seq = removed - 1
+	if _, result := r.runInView(removal); !bytes.Contains(result, []byte("for a rollback")) {
+		t.Errorf("script: %.100q", result)
+	}
+	for _, tc := range []struct {
+		name     string
+		commands []Command
+		want     string
+	}{
+		{"before a write", []Command{removal, write}, "for a rollback"},
+		{"before a read", []Command{removal, read}, "for a rollback"},
+		{"after a write", []Command{write, removal}, fmt.Sprint(removed)},
+		{"before a count", []Command{removal, cmd(OpZCard, "z")}, fmt.Sprint(members - 2*removed)},
+		{"of the whole key", []Command{cmd(OpDel, "z"), write}, "[1"},
+	} {
+		if got := r.quick(block(OpBlock, nil, tc.commands...)); !strings.Contains(got, tc.want) {
+			t.Errorf("%s: %.100s, want %s", tc.name, got, tc.want)
+		}
 	}
 }
 
