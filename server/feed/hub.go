@@ -122,6 +122,7 @@ type Hub struct {
 	block    []Event
 	bytes    int64
 	detached uint64        // seq of the first event that Detach has not copied
+	detachTo uint64        // seq of the first event after BeginDetach
 	waited   time.Duration // the used part of paceTimeout at waitedAt
 	waitedAt time.Time
 

@@ -19,12 +19,16 @@ type memoryHooks struct {
 	allocated uint64    // bytes, at the last collection that it forced
 }
 
+// detachBytes of the feed are copied per job after a snapshot. All of it at once would pause requests for up to 0.3 s.
+const detachBytes = 512 << 10
+
 func (h *memoryHooks) Applied() {
 	h.pollCollector()
 	if n := h.d.node.Metrics().Snapshots.Load(); n != h.snapshots {
 		h.snapshots = n
-		h.d.feed.Detach()
+		h.d.feed.BeginDetach()
 	}
+	h.d.feed.ContinueDetach(detachBytes)
 	// Writes to a large collection copy the parts that a snapshot in progress shares. Only the heap shows how much.
 	if m := h.publish(); h.machine.SharedViewBytes() > int64(h.d.cfg.Snapshot.OverlayBytes) {
 		live := []metrics.Sample{{Name: gcLiveMetric}}
