@@ -197,7 +197,9 @@ raft:
 snapshot:
   # log_bytes is the log size that triggers a snapshot. It grows to twice the size of the last
   # snapshot (half that snapshot's size once half of log_entries is reached), up to half of
-  # raft.retained_bytes. Default 128MiB. From 64KiB to 64GiB.
+  # raft.retained_bytes. From 128MiB on, the current size of the data counts too, and nodes start up
+  # to a quarter earlier so that their snapshots don't coincide. Default 128MiB. From 64KiB to
+  # 64GiB.
   log_bytes: 128MiB
   # log_entries is the number of entries that triggers a snapshot. For a large state it grows in
   # proportion to log_bytes. Must exceed keep_entries. Default 1000000. From 10 to 1000000000.

@@ -129,7 +129,7 @@ func (a *Applier) Do(j *Job) {
 		a.onApplied(j.entries, j.hash)
 	}
 	j.deadline, j.hasDeadline = a.m.Deadline()
-	j.clockOffset = clockOffsetOf(a.m)
+	j.clockOffset, j.dataBytes = clockOffsetOf(a.m), dataBytesOf(a.m)
 	if j.scripts != nil {
 		a.runScripts(j.scripts)
 	}

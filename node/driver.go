@@ -57,6 +57,7 @@ type Job struct {
 	deadline    raft.Time    // next time at which the state changes by itself
 	hasDeadline bool
 	clockOffset time.Duration
+	dataBytes   uint64
 	restoreErr  error
 	freezeErr   error
 	level       uint32         // of the machine

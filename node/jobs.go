@@ -92,7 +92,7 @@ func (r *Replica) onApplied(j *Job) {
 		r.core.Applied(r.applied)
 	}
 	r.deadline, r.hasDeadline = j.deadline, j.hasDeadline
-	r.walls.offset = j.clockOffset
+	r.walls.offset, r.snap.dataBytes = j.clockOffset, j.dataBytes
 	results := j.results
 	for i := range j.tickets {
 		t := &j.tickets[i]

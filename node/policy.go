@@ -15,6 +15,8 @@ type snapshots struct {
 	bytes uint64            // of its content, zero if unknown
 	keep  raft.Index        // first entry that stays in the log behind it, though nobody needs it
 
+	dataBytes uint64 // of the applied state, zero if unknown
+
 	since      int // entries handed to the applier since the last freeze
 	sinceBytes int
 	due        int // the same, of the freeze that is running: what a failure leaves to be done
@@ -115,7 +117,7 @@ func (r *Replica) snapshotDue(s raft.Status, fetching bool) bool {
 		return false
 	}
 	return r.cfg.SnapshotEntries > 0 && p.since >= r.snapshotEntries() ||
-		r.cfg.SnapshotBytes > 0 && p.sinceBytes >= r.snapshotBytes() ||
+		r.cfg.SnapshotBytes > 0 && p.sinceBytes >= r.staggered(r.snapshotBytes()) ||
 		// The retained log nears its bound, and the part behind a new snapshot could go.
 		s.LogBytes > limit/2 && p.sinceBytes > limit/8
 }
@@ -124,11 +126,36 @@ func (r *Replica) snapshotDue(s raft.Status, fetching bool) bool {
 // only half to the bytes written. Many small entries make a restart slow, so for those it is half the state's size.
 // The log stays in memory, so half of what it may retain is the upper bound.
 func (r *Replica) snapshotBytes() int {
-	spaced := 2 * r.snap.bytes
+	size := r.snap.bytes
+	if r.cfg.SnapshotBytes >= ampleLog {
+		size = max(size, r.snap.dataBytes) // while the data grows, a snapshot would be as large as the log it replaces
+	}
+	spaced := 2 * size
 	if n := r.cfg.SnapshotEntries; n > 0 && r.snap.since > n/2 {
-		spaced = r.snap.bytes / 2
+		spaced = size / 2
 	}
 	return max(r.cfg.SnapshotBytes, int(min(spaced, uint64(r.cfg.Raft.MaxRetainedBytes/2))))
+}
+
+// ampleLog is the SnapshotBytes from which snapshots are spaced for throughput. A lower setting asks for a short log.
+const ampleLog = 128 << 20
+
+// staggered lowers a large threshold by up to a quarter, depending on the node's place among the members.
+// Otherwise all nodes would write their snapshots at the same time, and every quorum would be slow.
+func (r *Replica) staggered(bytes int) int {
+	place := slices.IndexFunc(r.membership.Members, func(m raft.Member) bool { return m.ID == r.cfg.Raft.ID })
+	if bytes < ampleLog || place < 0 {
+		return bytes
+	}
+	return bytes - bytes/8*(place%3)
+}
+
+// dataBytesOf returns the size of the keys and values of a machine that knows it.
+func dataBytesOf(m Machine) uint64 {
+	if m, ok := m.(interface{ DataBytes() int64 }); ok {
+		return uint64(m.DataBytes())
+	}
+	return 0
 }
 
 // snapshotEntries is how many entries make a snapshot due. Where the state is large it grows as the bytes do.

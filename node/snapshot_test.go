@@ -446,3 +446,35 @@ func TestFailedSaveOfAFullLogIsTriedAgain(t *testing.T) {
 	c.tick(5)
 	k.want("ok y")
 }
+
+func TestLargeSnapshotsAreSpacedByTheDataAndStaggered(t *testing.T) {
+	const mib = 1 << 20
+	for _, tc := range []struct {
+		name                  string
+		setting, data, logged int
+		due                   int // nodes of three
+	}{
+		{"a growing state is not copied at the setting", 128 * mib, 150 * mib, 200 * mib, 0},
+		{"the first node", 128 * mib, 150 * mib, 230 * mib, 1},
+		{"the second node", 128 * mib, 150 * mib, 270 * mib, 2},
+		{"all nodes at twice the data", 128 * mib, 150 * mib, 300 * mib, 3},
+		{"all nodes at half of the retained log", 128 * mib, 1000 * mib, 512 * mib, 3},
+		{"a small state", 128 * mib, mib, 128 * mib, 3},
+		{"below a low setting", 16 * mib, 150 * mib, 15 * mib, 0},
+		{"at a low setting", 16 * mib, 150 * mib, 16 * mib, 3},
+	} {
+		c := newCluster(t, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.Raft.MaxRetainedBytes = tc.setting, 1024*mib })
+		c.elect(1).client().submit("a")
+		c.tick(3)
+		due := 0
+		for _, h := range c.hosts {
+			h.r.snap.dataBytes, h.r.snap.sinceBytes = uint64(tc.data), tc.logged
+			if h.r.snapshotDue(h.r.core.Status(), false) {
+				due++
+			}
+		}
+		if due != tc.due {
+			t.Errorf("%s: a snapshot is due at %d nodes, want %d", tc.name, due, tc.due)
+		}
+	}
+}

@@ -258,6 +258,9 @@ func (m *Machine) Stats() Stats {
 	return out
 }
 
+// DataBytes is the size of all keys and values, which is about that of a snapshot.
+func (m *Machine) DataBytes() int64 { return m.Stats().Bytes }
+
 // StopError is what Apply panics with: the state at Index can't be known by
 // this binary. Nothing of that entry was applied. The node must stop and say so.
 type StopError struct {
