@@ -221,7 +221,9 @@ func (c *conn) read() (graceful bool) {
 			c.ended = isEOF(err)
 			return c.ended || errors.Is(err, os.ErrDeadlineExceeded)
 		}
-		c.wrote = c.wrote && (partial || !c.ring.empty())
+		if !partial && c.ring.beginPipeline() {
+			c.wrote = false
+		}
 		for !c.last {
 			if !c.reserve() {
 				return false

@@ -26,7 +26,7 @@ type refusal struct {
 	err    error       // why the first one was refused
 	writes int         // that the node has
 	awaits bool        // one of them is the reader's own, see conn.await
-	first  uint64      // slot before which all replies had been sent
+	first  uint64      // slot with which the current pipeline began
 	effect uint64      // slot behind the last write that took effect, or may
 	long   bool        // the reader had to wait for room since first
 	until  time.Time
@@ -37,11 +37,15 @@ type refusal struct {
 // connection, in Config.PipelinePause.
 const refuseMost = 10
 
-// begin notes that all replies before slot n are sent.
-func (f *refusal) begin(n uint64) {
-	if f.err == nil {
-		f.first, f.long = n, false
+// beginPipeline is called for input that starts with a new request. It begins a pipeline if the client can have all earlier replies.
+func (r *ring) beginPipeline() (began bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	began = r.head == r.tail
+	if f := &r.refusal; began && f.err == nil {
+		f.first, f.long = r.tail, false
 	}
+	return began
 }
 
 // note takes the reason of a refusal.

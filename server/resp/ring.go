@@ -151,12 +151,9 @@ func (r *ring) wantRoom() bool {
 }
 
 // add appends slots. The caller keeps within credit. After a refusal the node must
-// not get their requests, but they are refused with err.
-func (r *ring) add(batch []slot) (err error) {
+// not get their requests, but they are refused with err. If ready, the caller must see to it that the front slot is sent.
+func (r *ring) add(batch []slot) (ready bool, err error) {
 	r.mu.Lock()
-	if r.head == r.tail {
-		r.refusal.begin(r.tail)
-	}
 	if need := int(r.tail-r.head) + len(batch); need > len(r.slots) {
 		grown := newSlots(need)
 		for n := r.head; n != r.tail; n++ {
