@@ -77,3 +77,11 @@ var (
 type Sink interface {
 	Deliver(replies []Reply)
 }
+
+// InlineSink is a Sink that saves thread wake-ups on a node with few requests. With Config.InlineTurns, Conn.Submit
+// may evaluate reads on the calling goroutine, and then takes as long as they do.
+type InlineSink interface {
+	Sink
+	// DeliverInline replaces Deliver for the only reply of a job. It may write to the client, but must not block.
+	DeliverInline(reply Reply)
+}

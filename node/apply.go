@@ -344,7 +344,11 @@ func (a *Applier) Stop() {
 
 func (a *Applier) deliver() {
 	for _, c := range a.dirty {
-		c.sink.Deliver(c.out.replies)
+		if c.inline != nil && len(a.dirty) == 1 && len(c.out.replies) == 1 {
+			c.inline.DeliverInline(c.out.replies[0])
+		} else {
+			c.sink.Deliver(c.out.replies)
+		}
 		clear(c.out.replies)
 		c.out.replies, c.out.queued = c.out.replies[:0], false
 	}

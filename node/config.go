@@ -105,7 +105,8 @@ type Config struct {
 	// StopTimeout bounds the wait for workers when Run ends.
 	StopTimeout time.Duration
 	// InlineTurns lets the goroutine that delivers an event process it, which saves a thread wake-up. The Network must then
-	// allow calls of its own methods from within Handler.Received and Handler.Packet.
+	// allow calls of its own methods from within Handler.Received and Handler.Packet. Such goroutines also
+	// call Machine and Memory for reads, never at the same time as the applier's.
 	InlineTurns bool
 
 	// Logger gets what people should know; what happens per request is a metric.

@@ -5,8 +5,9 @@ import "github.com/raftkv/raftkv/raft"
 // Conn is one client connection as a node sees it. Its requests take effect in
 // the order in which they were submitted.
 type Conn struct {
-	sink Sink
-	node *Node // nil in the simulator
+	sink   Sink
+	inline InlineSink // sink, if it is one and the node takes inline turns
+	node   *Node      // nil in the simulator
 
 	lane lane   // the loop's
 	out  outbox // the applier's

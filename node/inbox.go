@@ -22,7 +22,8 @@ type inbox struct {
 	limits  InboxLimits
 	metrics *Metrics
 	wake    chan struct{} // capacity 1: there is something
-	tryTurn func() bool   // see Node.tryTurn; may be nil
+
+	tryTurn func(inlineJobs) bool // see Node.tryTurn; may be nil
 
 	mu     sync.Mutex
 	b      *batch
@@ -90,7 +91,11 @@ func (in *inbox) put(f func(b *batch)) {
 // putInline is put for callers that can take the turn themselves.
 func (in *inbox) putInline(f func(b *batch)) {
 	in.change(f)
-	if in.tryTurn == nil || !in.tryTurn() {
+	in.turnOrSignal(releaseJobs)
+}
+
+func (in *inbox) turnOrSignal(jobs inlineJobs) {
+	if in.tryTurn == nil || !in.tryTurn(jobs) {
 		in.signal()
 	}
 }
@@ -237,7 +242,11 @@ func (in *inbox) submit(ctx context.Context, c *Conn, requests []Request) error 
 			}
 			deferred := onlyReads && in.readsDeferred
 			in.mu.Unlock()
-			if !deferred {
+			switch {
+			case deferred:
+			case c.inline != nil && len(requests) == 1 && requests[0].Kind != Write:
+				in.turnOrSignal(readJobs)
+			default:
 				in.signal()
 			}
 			return nil
@@ -344,6 +353,12 @@ func (in *inbox) wrote(seq uint64, took time.Duration) {
 
 func (in *inbox) applied(j *Job) {
 	in.put(func(b *batch) { b.jobs = append(b.jobs, j) })
+}
+
+// appliedInline is applied for a job that ran after an inline turn. It leaves the next job to the applier's goroutine.
+func (in *inbox) appliedInline(j *Job) {
+	in.change(func(b *batch) { b.jobs = append(b.jobs, j) })
+	in.turnOrSignal(noJobs)
 }
 
 func (in *inbox) fetching(p FetchProgress) {

@@ -36,6 +36,9 @@ type Node struct {
 	busy    atomic.Bool // Loop.busy after the last turn
 	failed  atomic.Bool // fatal has received an error, or is about to
 
+	inline    inlineJobs // what the goroutine of this turn may run; needs turning
+	inlineJob *Job       // what it will run; needs turning
+
 	life    atomic.Int32
 	ended   chan struct{} // closed when Run returns
 	stop    chan struct{} // receives one: Run shall end
@@ -90,7 +93,13 @@ func New(cfg Config, durable raft.Durable, ports Ports) (*Node, error) {
 }
 
 // Connect begins a client connection whose replies go to s.
-func (n *Node) Connect(s Sink) *Conn { return &Conn{sink: s, node: n} }
+func (n *Node) Connect(s Sink) *Conn {
+	c := &Conn{sink: s, node: n}
+	if n.cfg.InlineTurns {
+		c.inline, _ = s.(InlineSink)
+	}
+	return c
+}
 
 // Submit takes all of the requests, in order, or none and an error: then they
 // surely did nothing. It waits while the node has no room. The slice may be

@@ -30,7 +30,10 @@ type workers struct {
 	stepped chan struct{}    // capacity 1: the saver has taken a part
 	quit    chan struct{}    // closed: ticker, saver and fetcher end
 
-	saving *save // the applier's
+	due []*raft.Write // of the current turn; needs Node.turning
+
+	applying sync.Mutex // owns the Applier. Its goroutine unlocks it only while it waits
+	saving   *save      // the applier's
 
 	stopFetch atomic.Pointer[context.CancelFunc]
 
@@ -177,6 +180,7 @@ func (w *workers) runDisk() {
 func (w *workers) runApplier() {
 	defer w.all.Done()
 	defer w.caught("the applier")
+	w.applying.Lock() // and stays locked at the end
 	a := w.n.applier
 	// Reads go on while scripts run. The first job that does more waits for their end.
 	var next *Job
@@ -208,9 +212,7 @@ func (w *workers) runApplier() {
 				if a.Step(w.n.cfg.StepBytes) {
 					continue
 				}
-				select {
-				case j, ok = <-w.jobs:
-				case <-w.stepped:
+				if j, ok = w.awaitJob(); j == nil && ok {
 					continue
 				}
 			}
@@ -223,6 +225,18 @@ func (w *workers) runApplier() {
 		w.n.in.applied(j)
 		// Under load there is always a job: the view must get on nevertheless.
 		a.Step(w.n.cfg.StepBytes)
+	}
+}
+
+// awaitJob returns the next job, or nil if the saver has room again. Inline turns may use the Applier meanwhile.
+func (w *workers) awaitJob() (j *Job, open bool) {
+	w.applying.Unlock()
+	defer w.applying.Lock()
+	select {
+	case j, open = <-w.jobs:
+		return j, open
+	case <-w.stepped:
+		return nil, true
 	}
 }
 
@@ -309,10 +323,22 @@ func (w *workers) runTicker() {
 }
 
 // WriteLog implements Driver.
-func (w *workers) WriteLog(x *raft.Write) { w.writes <- x }
+func (w *workers) WriteLog(x *raft.Write) { w.due = append(w.due, x) }
+
+// startWrites ends a turn. Go runs the goroutine that was woken last first, and the commit waits for the disk, not for the applier.
+func (w *workers) startWrites() {
+	for _, x := range w.due {
+		w.writes <- x
+	}
+	empty(&w.due)
+}
 
 // Apply implements Driver.
-func (w *workers) Apply(j *Job) { w.jobs <- j }
+func (w *workers) Apply(j *Job) {
+	if !w.n.keepInline(j) {
+		w.jobs <- j
+	}
+}
 
 // Fetch implements Driver.
 func (w *workers) Fetch(from raft.NodeID, meta raft.SnapshotMeta) {

@@ -6,7 +6,8 @@ import (
 )
 
 // This file decides when the Loop takes a turn, and on which goroutine. Waking another thread costs more than
-// a small turn, so a goroutine that delivers an event takes the turn itself if the Loop is idle.
+// a small turn, so a goroutine that delivers an event takes the turn itself if the Loop is idle, and then runs
+// a small job of that turn if the applier is idle.
 
 // loop takes the turns that no other goroutine takes. When it returns, there are no more turns.
 func (n *Node) loop(ctx context.Context) error {
@@ -38,16 +39,52 @@ func (n *Node) loop(ctx context.Context) error {
 // share a turn, a write and a message. At 64 and 256 clients on two cores: +5 and +10 % writes; 4 gains no more than 2.
 const gathering = 2
 
+// inlineJobs says which jobs a goroutine may run in place of the applier's.
+type inlineJobs uint8
+
+const (
+	noJobs      inlineJobs = iota
+	releaseJobs            // those that only answer evaluated reads: a peer's reader must not miss heartbeats
+	readJobs               // those that evaluate reads too, which can take long: a client waits for the applier anyway
+)
+
+func (k inlineJobs) include(j *Job) bool {
+	return k != noJobs && j.OnlyReads() && (k == readJobs || len(j.reads) == 0)
+}
+
 // tryTurn takes a turn on the calling goroutine, unless that would mean waiting or a smaller batch.
-func (n *Node) tryTurn() (taken bool) {
+func (n *Node) tryTurn(jobs inlineJobs) (taken bool) {
 	if n.busy.Load() || !n.turning.TryLock() {
 		return false
 	}
-	defer n.turning.Unlock()
-	if n.running {
+	if taken = n.running; taken {
+		n.inline = jobs
 		n.turn()
 	}
-	return n.running
+	j := n.inlineJob
+	n.inline, n.inlineJob = noJobs, nil
+	n.turning.Unlock()
+	if j != nil && n.runInline(j) {
+		n.in.appliedInline(j)
+	}
+	return taken
+}
+
+// keepInline reserves the applier for a job that the goroutine of this turn will run. Earlier jobs must be done.
+func (n *Node) keepInline(j *Job) (kept bool) {
+	if !n.inline.include(j) || n.replica.jobs > 1 || !n.w.applying.TryLock() {
+		return false
+	}
+	n.inlineJob = j
+	return true
+}
+
+// runInline runs the job that keepInline kept. It returns false after a panic.
+func (n *Node) runInline(j *Job) (ok bool) {
+	defer n.w.applying.Unlock()
+	defer n.w.caught("the applier")
+	n.applier.Do(j)
+	return true
 }
 
 // turn needs n.turning. After a fatal error nothing may be acknowledged or promised, so it does nothing.
@@ -58,6 +95,7 @@ func (n *Node) turn() {
 	defer n.w.caught("the loop")
 	now := n.since()
 	n.turns.Turn(now)
+	n.w.startWrites()
 	if n.replica.statusOld {
 		n.replica.statusOld = false
 		n.publish()
@@ -84,5 +122,6 @@ func (n *Node) endTurns(fatal error) error {
 func (n *Node) leave() {
 	defer n.w.caught("the loop")
 	n.turns.Leave(ErrShutdown)
+	n.w.startWrites()
 	n.publish()
 }

@@ -5,11 +5,29 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/raftkv/raftkv/raft"
 )
+
+// inlineCaller is a caller that is an InlineSink.
+type inlineCaller struct {
+	caller
+	inline atomic.Int64 // replies that came by DeliverInline
+}
+
+func (n *Node) inlineCaller() *inlineCaller {
+	k := &inlineCaller{caller: caller{replies: make(chan Reply, 1000)}}
+	k.conn = n.Connect(k)
+	return k
+}
+
+func (k *inlineCaller) DeliverInline(r Reply) {
+	k.inline.Add(1)
+	k.replies <- r
+}
 
 // Clients of all nodes read their own writes, whichever goroutines take the turns.
 func TestConcurrentClients(t *testing.T) {
@@ -19,7 +37,7 @@ func TestConcurrentClients(t *testing.T) {
 			p.leader()
 			var clients sync.WaitGroup
 			for i := range 36 {
-				k := p.lan.node(raft.NodeID(1 + i%3)).caller()
+				k := p.lan.node(raft.NodeID(1 + i%3)).inlineCaller()
 				clients.Go(func() {
 					for j := range 1 + i/3 { // the nodes go from busy to idle
 						token := fmt.Sprintf("<%d.%d>", i, j)
@@ -33,6 +51,52 @@ func TestConcurrentClients(t *testing.T) {
 			clients.Wait()
 			p.stop()
 		})
+	}
+}
+
+func TestIdleNodeAnswersAReadWithinSubmit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newParty(t, 1, func(c *Config) { c.InlineTurns = true })
+		k := p.leader().inlineCaller()
+		k.do(t, Write, "a")
+		for range 3 { // each leaves the node idle for the next
+			synctest.Wait()
+			before := k.inline.Load()
+			if err := k.conn.Submit(context.Background(), []Request{{Kind: Read, Data: []byte("r")}}); err != nil {
+				t.Fatal(err)
+			}
+			if k.inline.Load() == before {
+				t.Error("the read was left to other goroutines")
+			}
+			if r := <-k.replies; string(r.Result) != "a" {
+				t.Errorf("reply %+v", r)
+			}
+		}
+		p.stop()
+	})
+}
+
+// A job must not overtake one that the applier's goroutine has yet to take, or hold up a peer's reader.
+func TestJobsThatRunInline(t *testing.T) {
+	release, evaluate, apply := &Job{release: []uint64{1}}, &Job{reads: []read{{}}}, &Job{entries: []raft.Entry{{}}}
+	for _, c := range []struct {
+		name    string
+		allowed inlineJobs
+		job     *Job
+		earlier int
+		want    bool
+	}{
+		{"a peer's reader releases reads", releaseJobs, release, 0, true},
+		{"a peer's reader evaluates a read", releaseJobs, evaluate, 0, false},
+		{"a client evaluates a read", readJobs, evaluate, 0, true},
+		{"a client applies an entry", readJobs, apply, 0, false},
+		{"a client reads behind another job", readJobs, evaluate, 1, false},
+		{"the loop releases reads", noJobs, release, 0, false},
+	} {
+		n := &Node{inline: c.allowed, replica: &Replica{jobs: c.earlier + 1}, w: &workers{}}
+		if got := n.keepInline(c.job); got != c.want {
+			t.Errorf("%s: inline %t", c.name, got)
+		}
 	}
 }
 
