@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -72,8 +73,10 @@ type conn struct {
 	popped    []popped
 	abandoned func() // cancels the wait that the client left behind
 
-	hungUp bool             // the writer's: it sends no more replies, see hangsUp
-	try    func([]byte) int // the writer's: writes without blocking; may be nil
+	writing sync.Mutex       // held by the writer, or by DeliverInline in its place; guards this group
+	hungUp  bool             // it sends no more replies, see hangsUp
+	try     func([]byte) int // writes without blocking; may be nil
+	unsent  []byte           // what the socket did not take of an inline reply
 
 	// Shared.
 	shared   shared
@@ -450,9 +453,12 @@ func (c *conn) reserve() bool {
 
 // flush hands the slots to the writer and the batch to the node, in this order:
 // replies may come before Submit returns.
-func (c *conn) flush() bool {
+func (c *conn) flush() bool { return c.submitBatch(c.addSlots()) }
+
+// addSlots hands the slots to the writer. If the connection refuses requests, it returns why.
+func (c *conn) addSlots() (refusal error) {
 	if len(c.slots) == 0 {
-		return true
+		return nil
 	}
 	c.srv.stats.commands.Add(uint64(c.commands))
 	c.commands = 0
@@ -466,21 +472,27 @@ func (c *conn) flush() bool {
 	if c.mayMergeMessages() {
 		c.mergeMessages()
 	}
-	err := c.ring.add(c.slots)
+	ready, refusal := c.ring.add(c.slots)
+	if ready && !c.sendInline(nil) {
+		notify(c.ring.wake)
+	}
 	c.next += uint64(len(c.slots))
 	clear(c.slots)
 	c.slots = c.slots[:0]
 	c.room, c.bytes = 0, 0 // ask again
+	return refusal
+}
+
+// submitBatch hands the batch to the node, or answers it with a refusal. It returns false if the connection is over.
+func (c *conn) submitBatch(refusal error) bool {
 	if len(c.batch) == 0 {
 		return true
 	}
+	err := refusal
 	if err == nil {
 		err = c.submit()
 	}
 	if err != nil {
-		if c.ctx.Err() != nil {
-			return false
-		}
 		replies := make([]node.Reply, len(c.batch))
 		for i, r := range c.batch {
 			replies[i] = node.Reply{Slot: r.Slot, Outcome: node.NotApplied, Err: err}
@@ -489,7 +501,7 @@ func (c *conn) flush() bool {
 	}
 	clear(c.batch)
 	c.batch, c.arena = c.batch[:0], nil // the bytes are the node's now
-	return true
+	return err == nil || c.ctx.Err() == nil
 }
 
 // noWait is a canceled context.

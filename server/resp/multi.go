@@ -461,21 +461,16 @@ func (c *conn) made(f func(w *wire.Writer)) []byte {
 // awaitedSlot marks numbers of replies that the reader itself waits for. No slot of a ring has them.
 const awaitedSlot = 1 << 63
 
-// ask hands over what there is, sends one more request and waits for its reply. Not ok: the connection is over.
+// ask is flush with one more request, which shares the batch's commit, and waits for its reply. Not ok: the connection is over.
 func (c *conn) ask(kind node.Kind, data []byte) (rep node.Reply, ok bool) {
-	if !c.flush() {
-		return rep, false
-	}
-	c.batch = append(c.batch[:0], node.Request{Kind: kind, Data: data, Slot: awaitedSlot, Behind: true})
+	refusal := c.addSlots()
 	err := c.ring.await(kind)
 	if err == nil {
-		if err = c.submit(); err != nil {
-			c.ring.fill([]node.Reply{{Slot: awaitedSlot, Outcome: node.NotApplied, Err: err}})
-			<-c.ring.awaited
-		}
+		c.batch = append(c.batch, node.Request{Kind: kind, Data: data, Slot: awaitedSlot, Behind: true})
 	}
-	clear(c.batch)
-	c.batch = c.batch[:0]
+	if !c.submitBatch(refusal) {
+		return rep, false
+	}
 	if err != nil {
 		return node.Reply{Outcome: node.NotApplied, Err: err}, c.ctx.Err() == nil
 	}

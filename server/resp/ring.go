@@ -181,14 +181,10 @@ func (r *ring) add(batch []slot) (ready bool, err error) {
 		r.slots[r.tail&mask] = *s
 		r.tail++
 	}
-	ready := r.slots[r.head&mask].done
-	err = r.refusal.err
+	ready, err = r.slots[r.head&mask].done, r.refusal.err
 	r.account()
 	r.mu.Unlock()
-	if ready {
-		notify(r.wake)
-	}
-	return err
+	return ready, err
 }
 
 // fill puts replies into their slots. It tells whether the connection holds far
@@ -297,15 +293,9 @@ func (r *ring) take(out []slot) (n int, pushes []push, more bool) {
 				break // the last write to end wakes the writer
 			}
 		}
-		out[n] = *s
-		r.bytes -= s.bytes
 		r.usage.sending += s.bytes
-		if s.read {
-			r.guess = max(64, len(s.reply.Result), r.guess-r.guess/8)
-		}
-		*s = slot{} // what it refers to is free
+		r.pop(&out[n])
 		n++
-		r.head++
 	}
 	r.account()
 	more = r.head != r.tail || !r.ended
@@ -313,7 +303,7 @@ func (r *ring) take(out []slot) (n int, pushes []push, more bool) {
 	if hungry {
 		r.starving = false
 	}
-	if r.head == r.tail && (len(r.slots) > idleSlots || r.usage.lean && len(r.slots) > leanSlots) {
+	if r.head == r.tail && r.oversized() {
 		freeSlots(r.slots)
 		r.slots = nil // a burst is over
 	}
@@ -322,6 +312,23 @@ func (r *ring) take(out []slot) (n int, pushes []push, more bool) {
 		notify(r.room)
 	}
 	return n, nil, more
+}
+
+// oversized reports whether the ring frees its slots once it is empty. It needs mu.
+func (r *ring) oversized() bool {
+	return len(r.slots) > idleSlots || r.usage.lean && len(r.slots) > leanSlots
+}
+
+// pop moves the front slot to out. It needs mu.
+func (r *ring) pop(out *slot) {
+	s := &r.slots[r.head&uint64(len(r.slots)-1)]
+	*out = *s
+	r.bytes -= s.bytes
+	if s.read {
+		r.guess = max(64, len(s.reply.Result), r.guess-r.guess/8)
+	}
+	*s = slot{} // what it refers to is free
+	r.head++
 }
 
 // end says that no slot will be added.

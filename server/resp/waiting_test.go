@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/server/resp"
 	"github.com/raftkv/raftkv/server/resp/resptest"
+	"github.com/raftkv/raftkv/statemachine"
 )
 
 // begin sends a request whose answer may take long, and waits until so many clients wait.
@@ -133,4 +134,16 @@ func TestWaitingInItsPlace(t *testing.T) {
 	k.expect("-WRONGTYPE Operation against a key holding the wrong kind of value", "blpop x 0")
 	k.expect("-ERR timeout is negative", "blpop q -1")
 	k.expect("-ERR timeout is not a float or out of range", "blpop q x")
+}
+
+// Separate batches would take a disk sync each.
+func TestBlockingCommandSharesABatchWithEarlierWrites(t *testing.T) {
+	b := &batches{Memory: resptest.NewMemory()}
+	waits := resp.NewWaits(statemachine.New(statemachine.DefaultLimits()), 1) // nobody blocks
+	k := newTalker(t, resptest.Serve(t, resp.New(resp.Config{Waits: waits}, b, b)))
+	k.pipeline("rpush q a; blpop q 0")
+	k.expectReplies(":1", "[q a]")
+	if len(b.sizes) != 1 {
+		t.Errorf("batches of %v requests, want one", b.sizes)
+	}
 }

@@ -36,7 +36,9 @@ func (c *conn) write() {
 	defer context.AfterFunc(c.ctx, func() { notify(c.ring.wake) })() // cheaper than a select per reply
 	for {
 		d := desks.Get().(*desk)
+		c.writing.Lock()
 		more, ok := c.writeReady(d)
+		c.writing.Unlock()
 		if !more {
 			*d = desk{} // what stopped us may have left something
 		}
@@ -58,6 +60,8 @@ func (c *conn) write() {
 // ok: the client takes nothing.
 func (c *conn) writeReady(d *desk) (more, ok bool) {
 	w, out := &d.w, &d.out
+	w.Raw(c.unsent)
+	c.unsent = nil
 	for {
 		n, pushes, more := c.ring.take(out[:])
 		if len(pushes) > 0 && !c.sendMessages(w, pushes) {
@@ -68,16 +72,7 @@ func (c *conn) writeReady(d *desk) (more, ok bool) {
 		}
 		for i := range out[:n] {
 			s := &out[i]
-			w.Proto = int(s.proto)
-			if s.slow != nil {
-				c.srv.slowlog.end(s.slow)
-			}
-			from := w.Len()
-			ok := c.tell(w, s, &d.results)
-			if s.ran != nil && w.Len() > from {
-				c.srv.errors.observe(s.ran, w.Bytes()[from:])
-			}
-			if !ok || w.Len() >= writeChunk && !c.send(w) {
+			if !c.format(d, s) || w.Len() >= writeChunk && !c.send(w) {
 				return false, false
 			}
 			last := s.last
@@ -93,6 +88,21 @@ func (c *conn) writeReady(d *desk) (more, ok bool) {
 			return more && ok, ok
 		}
 	}
+}
+
+// format appends the reply of a slot to the desk's buffer, or sends a large one. It returns false if the client is gone.
+func (c *conn) format(d *desk, s *slot) bool {
+	w := &d.w
+	w.Proto = int(s.proto)
+	if s.slow != nil {
+		c.srv.slowlog.end(s.slow)
+	}
+	from := w.Len()
+	ok := c.tell(w, s, &d.results)
+	if s.ran != nil && w.Len() > from {
+		c.srv.errors.observe(s.ran, w.Bytes()[from:])
+	}
+	return ok
 }
 
 // measure counts how long the requests took whose replies are about to be sent.

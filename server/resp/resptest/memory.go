@@ -102,11 +102,23 @@ func (w *way) Close() {}
 func (w *way) Submit(_ context.Context, reqs []node.Request) error {
 	w.replies = w.replies[:0]
 	w.m.mu.Lock()
+	var refused error // as in a node, see node.Request.Behind
 	for _, r := range reqs {
-		w.replies = append(w.replies, w.m.run(r))
+		rep := node.Reply{Slot: r.Slot, Outcome: node.NotApplied, Err: refused}
+		if refused == nil || !r.Behind {
+			rep = w.m.run(r)
+		}
+		if rep.Outcome == node.NotApplied && node.Repeated(rep.Err) && !r.Optional {
+			refused = rep.Err
+		}
+		w.replies = append(w.replies, rep)
 	}
 	w.m.mu.Unlock()
-	w.sink.Deliver(w.replies)
+	if inline, ok := w.sink.(node.InlineSink); ok && len(w.replies) == 1 {
+		inline.DeliverInline(w.replies[0])
+	} else {
+		w.sink.Deliver(w.replies)
+	}
 	clear(w.replies)
 	return nil
 }
