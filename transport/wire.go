@@ -142,6 +142,9 @@ func (e *encoder) appendMessage(dst []byte, m *raft.Message) ([]byte, error) {
 			w.Flags |= f.bit
 		}
 	}
+	if m.Snapshot == nil && len(m.Entries) == 0 {
+		return w.appendPlain(dst), nil
+	}
 	if m.Snapshot != nil {
 		e.snap = raft.AppendSnapshotMeta(e.snap[:0], *m.Snapshot)
 		w.Snapshot = e.snap
@@ -192,16 +195,10 @@ func (d *decoder) value(b []byte, v any) error {
 // this binary does not know are left out.
 func (d *decoder) messages(dst []raft.Message, b []byte, entries bool, from, to raft.NodeID) ([]raft.Message, error) {
 	for len(b) > 0 {
-		d.wire = wireMessage{}
-		d.dec.ResetBytes(b)
-		if err := d.dec.Decode(&d.wire); err != nil {
-			return nil, fmt.Errorf("decode message: %w: %w", err, errMessage)
+		var err error
+		if b, err = d.cutMessage(b); err != nil {
+			return nil, err
 		}
-		n := d.dec.NumBytesRead()
-		if n <= 0 || n > len(b) {
-			return nil, fmt.Errorf("decode message: %d of %d bytes read: %w", n, len(b), errMessage)
-		}
-		b = b[n:]
 		if d.wire.Kind < uint8(raft.MsgAppend) || d.wire.Kind > uint8(raft.MsgTimeoutNow) {
 			continue
 		}
@@ -212,6 +209,23 @@ func (d *decoder) messages(dst []raft.Message, b []byte, entries bool, from, to 
 		}
 	}
 	return dst, nil
+}
+
+// cutMessage decodes the first message in b into d.wire.
+func (d *decoder) cutMessage(b []byte) (rest []byte, err error) {
+	if rest, ok := d.wire.cutPlain(b); ok {
+		return rest, nil
+	}
+	d.wire = wireMessage{}
+	d.dec.ResetBytes(b)
+	if err := d.dec.Decode(&d.wire); err != nil {
+		return nil, fmt.Errorf("decode message: %w: %w", err, errMessage)
+	}
+	n := d.dec.NumBytesRead()
+	if n <= 0 || n > len(b) {
+		return nil, fmt.Errorf("decode message: %d of %d bytes read: %w", n, len(b), errMessage)
+	}
+	return b[n:], nil
 }
 
 func (w *wireMessage) fill(m *raft.Message, entries bool) error {
