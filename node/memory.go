@@ -6,7 +6,7 @@ import (
 	"github.com/raftkv/raftkv/raft"
 )
 
-// Memory lets the owner of a node keep it within a memory budget. Only the applier goroutine
+// Memory lets the owner of a node keep it within a memory budget. Only the applier
 // calls it, so its methods may use the Machine. They must not wait for the node.
 type Memory interface {
 	// Applied is called after entries were applied or a snapshot was restored, and before scripts run.

@@ -19,7 +19,7 @@ type Store interface {
 	Write(w *raft.Write) error
 }
 
-// Machine is the replicated state. Only the applier goroutine calls it.
+// Machine is the replicated state. Only the applier calls it, from one goroutine at a time (see Config.InlineTurns).
 type Machine interface {
 	// Apply applies a committed entry of any type, in order, and appends the result to dst.
 	// It may keep the entry's data, which never changes, as the log does.
