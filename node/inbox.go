@@ -355,12 +355,6 @@ func (in *inbox) applied(j *Job) {
 	in.put(func(b *batch) { b.jobs = append(b.jobs, j) })
 }
 
-// appliedInline is applied for a job that ran after an inline turn. It leaves the next job to the applier's goroutine.
-func (in *inbox) appliedInline(j *Job) {
-	in.change(func(b *batch) { b.jobs = append(b.jobs, j) })
-	in.turnOrSignal(noJobs)
-}
-
 func (in *inbox) fetching(p FetchProgress) {
 	in.put(func(b *batch) { b.progress = p })
 }

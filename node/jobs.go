@@ -83,6 +83,9 @@ func (r *Replica) onApplied(j *Job) {
 		r.d.Fatal(j.restoreErr)
 		return
 	}
+	if j.last.Index < r.applied { // behind an if: the arguments would be allocated for each job
+		assert(false, "the job up to %v came back after one up to %d", j.last, r.applied)
+	}
 	if j.restore != nil {
 		r.fetch.restoring = false
 	}

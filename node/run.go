@@ -32,8 +32,9 @@ type workers struct {
 
 	due []*raft.Write // of the current turn; needs Node.turning
 
-	applying sync.Mutex // owns the Applier. Its goroutine unlocks it only while it waits
-	saving   *save      // the applier's
+	applying   sync.Mutex // owns the Applier. Its goroutine unlocks it only while it waits
+	unfinished bool       // an inline job has begun and not ended, as after a panic; needs applying
+	saving     *save      // the applier's
 
 	stopFetch atomic.Pointer[context.CancelFunc]
 
@@ -212,7 +213,9 @@ func (w *workers) runApplier() {
 				if a.Step(w.n.cfg.StepBytes) {
 					continue
 				}
-				if j, ok = w.awaitJob(); j == nil && ok {
+				if j, ok = w.awaitJob(); w.unfinished {
+					return
+				} else if j == nil && ok {
 					continue
 				}
 			}

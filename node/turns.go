@@ -64,8 +64,9 @@ func (n *Node) tryTurn(jobs inlineJobs) (taken bool) {
 	j := n.inlineJob
 	n.inline, n.inlineJob = noJobs, nil
 	n.turning.Unlock()
-	if j != nil && n.runInline(j) {
-		n.in.appliedInline(j)
+	if j != nil {
+		n.runInline(j)
+		n.in.turnOrSignal(noJobs)
 	}
 	return taken
 }
@@ -79,12 +80,14 @@ func (n *Node) keepInline(j *Job) (kept bool) {
 	return true
 }
 
-// runInline runs the job that keepInline kept. It returns false after a panic.
-func (n *Node) runInline(j *Job) (ok bool) {
+// runInline runs the job that keepInline kept, and puts it into the inbox before a later one can get there.
+func (n *Node) runInline(j *Job) {
 	defer n.w.applying.Unlock()
 	defer n.w.caught("the applier")
+	n.w.unfinished = true
 	n.applier.Do(j)
-	return true
+	n.w.unfinished = false
+	n.in.change(func(b *batch) { b.jobs = append(b.jobs, j) })
 }
 
 // turn needs n.turning. After a fatal error nothing may be acknowledged or promised, so it does nothing.

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -73,6 +74,39 @@ func TestIdleNodeAnswersAReadWithinSubmit(t *testing.T) {
 			}
 		}
 		p.stop()
+	})
+}
+
+// Once the applier is free, its goroutine may return a later job.
+func TestInlineJobIsReturnedBeforeTheApplierIsFree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newParty(t, 1, nil)
+		p.stop()
+		n, j := p.build(1), &Job{}
+		n.w.applying.Lock()
+		n.runInline(j)
+		if !slices.Contains(n.in.b.jobs, j) {
+			t.Error("the job is not in the inbox")
+		}
+	})
+}
+
+func TestNothingIsAppliedAfterAnInlineJobPanicked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newParty(t, 1, nil)
+		p.stop()
+		n := p.build(1)
+		n.w.all.Add(1)
+		go n.w.runApplier()
+		synctest.Wait()
+		n.w.applying.Lock()
+		n.runInline(nil)
+		n.w.jobs <- &Job{entries: []raft.Entry{{EntryID: raft.EntryID{Term: 1, Index: 1}}}}
+		close(n.w.jobs)
+		n.w.all.Wait()
+		if at := p.m[1].Applied(); at.Index != 0 || len(n.fatal) != 1 {
+			t.Errorf("applied %v, with %d fatal errors", at, len(n.fatal))
+		}
 	})
 }
 
