@@ -116,7 +116,7 @@ func (r *Replica) snapshotDue(s raft.Status, fetching bool) bool {
 	if fetching && s.LogBytes < limit/4*3 {
 		return false
 	}
-	return r.cfg.SnapshotEntries > 0 && p.since >= r.snapshotEntries() ||
+	return r.cfg.SnapshotEntries > 0 && p.since >= r.staggered(r.snapshotEntries()) ||
 		r.cfg.SnapshotBytes > 0 && p.sinceBytes >= r.staggered(r.snapshotBytes()) ||
 		// The retained log nears its bound, and the part behind a new snapshot could go.
 		s.LogBytes > limit/2 && p.sinceBytes > limit/8
@@ -140,14 +140,14 @@ func (r *Replica) snapshotBytes() int {
 // ampleLog is the SnapshotBytes from which snapshots are spaced for throughput. A lower setting asks for a short log.
 const ampleLog = 128 << 20
 
-// staggered lowers a large threshold by up to a quarter, depending on the node's place among the members.
+// staggered lowers a threshold of an ample log by up to a quarter, depending on the node's place among the members.
 // Otherwise all nodes would write their snapshots at the same time, and every quorum would be slow.
-func (r *Replica) staggered(bytes int) int {
+func (r *Replica) staggered(threshold int) int {
 	place := slices.IndexFunc(r.membership.Members, func(m raft.Member) bool { return m.ID == r.cfg.Raft.ID })
-	if bytes < ampleLog || place < 0 {
-		return bytes
+	if r.snapshotBytes() < ampleLog || place < 0 {
+		return threshold
 	}
-	return bytes - bytes/8*(place%3)
+	return threshold - threshold/8*(place%3)
 }
 
 // dataBytesOf returns the size of the keys and values of a machine that knows it.

@@ -478,3 +478,19 @@ func TestLargeSnapshotsAreSpacedByTheDataAndStaggered(t *testing.T) {
 		}
 	}
 }
+
+func TestSnapshotsByEntriesAreStaggered(t *testing.T) {
+	c := newCluster(t, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.SnapshotEntries = ampleLog, 80 })
+	k := c.elect(1).client()
+	for writes, want := range []uint64{0, 1, 2, 3} {
+		k.submitMany(max(10, 50-50*writes), "x")
+		c.tick(20)
+		var got uint64
+		for _, h := range c.hosts {
+			got += h.metrics.Snapshots.Load()
+		}
+		if got != want {
+			t.Errorf("%d snapshots after %d writes, want %d", got, 50+10*writes, want)
+		}
+	}
+}
