@@ -14,13 +14,18 @@ type memoryHooks struct {
 	machine   *statemachine.Machine
 	snapshots uint64 // saved when the feed was last detached
 	usage     *keyUsage
+	appliedAt time.Time
 
 	checked   time.Time // the heap, by awaitCollector
 	allocated uint64    // bytes, at the last collection that it forced
 }
 
-// detachBytes of the feed are copied per job after a snapshot. All of it at once would pause requests for up to 0.3 s.
-const detachBytes = 512 << 10
+// After a snapshot, each job copies detachBytes of the feed: all at once would pause requests for up to 0.3 s.
+// Where jobs are rare, each copies as much for every detachEvery since the last.
+const (
+	detachBytes = 512 << 10
+	detachEvery = 50 * time.Millisecond
+)
 
 func (h *memoryHooks) Applied() {
 	h.pollCollector()
@@ -28,7 +33,9 @@ func (h *memoryHooks) Applied() {
 		h.snapshots = n
 		h.d.feed.BeginDetach()
 	}
-	h.d.feed.ContinueDetach(detachBytes)
+	now := time.Now()
+	h.d.feed.ContinueDetach(detachBytes * int64(1+now.Sub(h.appliedAt)/detachEvery))
+	h.appliedAt = now
 	// Writes to a large collection copy the parts that a snapshot in progress shares. Only the heap shows how much.
 	if m := h.publish(); h.machine.SharedViewBytes() > int64(h.d.cfg.Snapshot.OverlayBytes) {
 		live := []metrics.Sample{{Name: gcLiveMetric}}
