@@ -39,6 +39,9 @@ func (s scripter) Run(now raft.Time, requests [][]byte, stop func() bool) (raft.
 			break // the time for scripts is over
 		}
 		entry, result := view.Run(b, func(c *statemachine.Command) []byte { return runScript(view, c) })
+		if entry == nil && result == nil {
+			break // it needs a new view
+		}
 		ran = append(ran, node.Ran{Entry: entry, Result: result})
 	}
 	w.count.Seen["scripts together"] += max(len(ran)-1, 0)

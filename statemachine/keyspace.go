@@ -204,6 +204,7 @@ func (s *state) find(key []byte) (it *item, live bool) {
 	if it == nil && s.over != nil {
 		it = s.over.get(key)
 	}
+	s.noteLookup(it)
 	if t := s.tracking; t.to != nil && it != nil {
 		t.to.Touch(usageKey(s.number, it), s.applied.Index, t.replicated)
 	}
@@ -218,6 +219,7 @@ func (s *state) current(key []byte) *item {
 	var it *item
 	if s.over != nil {
 		it = s.raised(key)
+		s.noteLookup(it)
 	} else if it = s.keys.get(key); it != nil && s.due(it) {
 		s.expire(it)
 		return nil

@@ -160,7 +160,11 @@ func (m *Machine) dispatch(c *Command, dst []byte) []byte {
 		return appendError(dst, errWrongType)
 	}
 	size, work := len(dst), s.work
-	dst = o.run(m, c, it, dst)
+	if m.admission.undo.deferring && it != nil {
+		dst = m.deferRemoval(c, it, dst)
+	} else {
+		dst = o.run(m, c, it, dst)
+	}
 	m.worked(int64(len(dst)-size) + s.work - work)
 	return dst
 }

@@ -81,6 +81,9 @@ type state struct {
 	observe func(Change) // nil if nobody wants to know
 
 	below *state // nil unless this state lies over another one: see overlay.go
+
+	deferred map[*item]*deferredRemoval // nil unless a view has deferred a removal: see deferred.go
+	stale    *deferredRemoval           // of a key that the running command looked up
 }
 
 func newState(l Limits) *state {

@@ -21,6 +21,9 @@ type undoCost struct {
 	shared map[keyInDB]int64 // bytes of a changed value that are not copied yet
 	size   int64             // of the state before the previous write
 	freed  int64             // deleted, but still held
+
+	deferring bool // the running command is a removal that the view defers
+	exceeded  bool // a command was refused
 }
 
 type keyInDB struct {
@@ -36,7 +39,7 @@ func (m *Machine) admitUndo(c *Command) bool {
 	}
 	used := s.used()
 	u.freed, u.size = u.freed+max(u.size-used, 0), used
-	keys := s.journal.keys + 1
+	keys, before := s.journal.keys+1, u.copied
 	for _, ks := range s.databases {
 		if ks.over != nil {
 			keys += ks.tree.Len() // a deleted key costs an overlay little more than its command does
@@ -56,11 +59,26 @@ func (m *Machine) admitUndo(c *Command) bool {
 			u.countCopies(s, c, key)
 		}
 	}
-	if most := s.scratchLimit(used + u.freed); int64(keys)*undoKeyBytes+u.copied > most {
-		m.refusal("ERR keeping the old values for a rollback needs more than the %d bytes that the memory budget leaves; change less at once", most)
+	left := s.scratchLimit(used+u.freed) - int64(keys)*undoKeyBytes
+	if s.below != nil {
+		u.planDeferral(s, c, u.copied > left, before)
+	}
+	if s.deferred != nil {
+		// Earlier removals may have used up the limit. A view buffers no change events, so it can take their share.
+		left += s.memory.Capacity / 16
+	}
+	if u.copied > left {
+		m.refuseUndo()
 		return false
 	}
 	return true
+}
+
+// refuseUndo aborts the transaction or script for lack of rollback memory, and returns the error.
+func (m *Machine) refuseUndo() string {
+	u := &m.admission.undo
+	u.exceeded = true
+	return m.refusal("ERR keeping the old values for a rollback needs more than the %d bytes that the memory budget leaves; change less at once", m.st.scratchLimit(u.size+u.freed))
 }
 
 // editedKeys returns the keys whose values a command changes in part.

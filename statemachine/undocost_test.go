@@ -44,7 +44,7 @@ func TestRollbackMemoryIsBounded(t *testing.T) {
 				edits, deletion.Args = append(edits, tc.edit(fmt.Sprint(i))), append(deletion.Args, fmt.Append(nil, i))
 			}
 			r.fill()
-			if _, result := r.runInView(edits...); !bytes.Contains(result, []byte(refusal)) {
+			if _, result := r.runInView(edits...); bytes.Contains(result, []byte(refusal)) != (name != "lists") { // LREM is deferred
 				t.Errorf("script: %.100q", result)
 			}
 			if entry, result := r.runInView(deletion, marker); entry == nil {
@@ -69,20 +69,8 @@ func TestRollbackMemoryIsBounded(t *testing.T) {
 // Whether a transaction is refused belongs to MemoryLevel: another verdict needs a new level.
 func TestLargeRemovalIsRefusedOnlyWhileItIsRevocable(t *testing.T) {
 	const members, removed = 250_000, 5000
-	r, write, read := levelled(t), cmd(OpSet, "done", "1"), cmd(OpGet, "done")
-	for from := 0; from < members; from += 1000 {
-		add := []string{"z"}
-		for i := from; i < from+1000; i++ {
-			add = append(add, string(scored(float64(i))), fmt.Sprint(i))
-		}
-		r.quick(cmd(OpZAdd, add...))
-	}
-	r.fill()
-	removal := cmd(OpZRemRange, "z")
-	removal.Seq = removed - 1
-	if _, result := r.runInView(removal); !bytes.Contains(result, []byte("for a rollback")) {
-		t.Errorf("script: %.100q", result)
-	}
+	r, removal := withLargeZSet(t, members, removed)
+	write, read := cmd(OpSet, "done", "1"), cmd(OpGet, "done")
 	for _, tc := range []struct {
 		name     string
 		commands []Command

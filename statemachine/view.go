@@ -21,6 +21,9 @@ type View struct {
 	m       *Machine
 	entries [][]byte // what the log must take, one behind the other
 	most    int      // bytes of an entry, and of a result without one
+	held    undoCost // of the earlier requests, whose copies are still in the overlay
+	started bool     // a request has run
+	ended   bool     // the overlay is no longer exact, so no other request may run
 
 	// Of the request that runs.
 	commands [][]byte // its writes
@@ -72,6 +75,7 @@ func (m *Machine) releaseView() {
 	if m.over != nil && m.over.st.below != nil {
 		s := m.over.st
 		s.below, s.keyspace, s.databases, m.over.admission = nil, nil, nil, admission{}
+		s.deferred, s.observe = nil, nil // the observer refers to the View
 	}
 }
 
@@ -98,12 +102,19 @@ func (v *View) Time() raft.Time { return v.m.st.now }
 // the view's time. If there is nothing for the log it returns the result alone,
 // unless the request is tagged: then the entry carries only the result.
 //
+// Both are nil if the request needs a new view, because earlier ones have used up this one's memory. The
+// caller must then leave it and all later requests for the next run. That never happens to the first request.
+//
 // eval runs a script: by Do, Source and Load it sees the state and changes it. The reply
 // that it returns is opaque here and becomes a result of kind ResultBytes.
 func (v *View) Run(request []byte, eval func(*Command) (reply []byte)) (entry, result []byte) {
+	if v.ended {
+		return nil, nil
+	}
 	tag, request := Tags{}.Split(request)
 	entry, result = v.runRequest(request, eval)
-	if entry != nil || tag == nil {
+	v.started, v.ended = true, v.ended || v.m.st.deferred != nil
+	if entry != nil || result == nil || tag == nil {
 		return entry, result
 	}
 	entry = v.encode(nil, result)
@@ -138,7 +149,13 @@ func (v *View) runRequest(request []byte, eval func(*Command) (reply []byte)) (e
 	}
 	m.beginAdmission()
 	m.admission.script, m.usage = c.Op == OpEval, v.base.usage
+	m.admission.undo = v.held
 	result = v.run(c, eval)
+	if v.held = m.admission.undo; v.held.exceeded && v.started {
+		v.ended, m.outOfMemory = true, 0
+		return nil, nil
+	}
+	v.held.exceeded, v.held.deferring = false, false
 	v.base.outOfMemory, m.outOfMemory = v.base.outOfMemory+m.outOfMemory, 0
 	if v.fault == "" {
 		size := len(result)
@@ -182,6 +199,7 @@ func (v *View) encode(from, result []byte) []byte {
 // undo makes the view as if the request had not run: it does again what those before it did.
 func (v *View) undo() {
 	v.reset(v.m.st.now)
+	v.held.shared = nil // the request's copies are dropped, and may be made again
 	entries := v.entries
 	v.entries = nil
 	again := &Machine{st: v.m.st, known: v.m.known, since: v.m.since}
@@ -241,11 +259,11 @@ func (v *View) Do(c *Command, dst []byte) []byte {
 	from := len(dst)
 	v.m.refused = ""
 	if i.class == classRead {
-		dst = v.m.dispatch(c, dst)
+		dst = v.dispatch(c, dst)
 	} else {
 		was, scripts := v.changed, v.m.st.lasting
 		v.changed = false
-		dst = v.m.dispatch(c, dst)
+		dst = v.dispatch(c, dst)
 		if v.changed || v.m.st.lasting != scripts {
 			v.changed = true
 			b := AppendCommand(make([]byte, 0, EncodedSize(*c)), *c)

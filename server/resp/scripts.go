@@ -87,6 +87,9 @@ func (s *Scripts) Run(now raft.Time, requests [][]byte, stop func() bool) (at ra
 		s.running.Store(true)
 		h := &host{s: s, view: view, stop: stop}
 		entry, result := view.Run(b, h.eval)
+		if entry == nil && result == nil {
+			break // it needs a new view
+		}
 		ran = append(ran, node.Ran{Entry: entry, Result: result})
 		if size += len(entry) + len(result); stop() || size > runBytes {
 			break
