@@ -61,13 +61,13 @@ func TestConcurrentChangesLeaveAnAdministrator(t *testing.T) {
 	m := resptest.NewMemory()
 	m.SetStatus(func(s *node.Status) { s.Level = statemachine.UserGuardLevel })
 	addr, _ := resptest.Start(t, m, resp.Config{Access: access.NewStore(resp.Catalog(), "", nil)})
-	k, stale := newTalker(t, addr), newTalker(t, resptest.Serve(t, resp.New(resp.Config{}, m, nil)))
+	k, stale := newTalker(t, addr), resptest.Serve(t, resp.New(resp.Config{}, m, nil))
 	k.expect("+OK", "acl setuser a on >pw +@all")
 	k.expect("+OK", "acl setuser b on >pw +@all")
-	stale.expect(":1", "acl deluser b")
+	newTalker(t, stale).expect(":1", "acl deluser b")
 	k.expect("+OK", "acl setuser default -@dangerous")
-	stale.expectParts("acl setuser a off", "-TRYAGAIN")
-	stale.expectParts("acl deluser a", "-TRYAGAIN")
+	newTalker(t, stale).expectParts("acl setuser a off", "-TRYAGAIN") // which ends the connection
+	newTalker(t, stale).expectParts("acl deluser a", "-TRYAGAIN")
 	k.expect("+OK", "auth a pw")
 	k.expect("+OK", "acl setuser default +@all")
 }
