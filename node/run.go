@@ -30,8 +30,6 @@ type workers struct {
 	stepped chan struct{}    // capacity 1: the saver has taken a part
 	quit    chan struct{}    // closed: ticker, saver and fetcher end
 
-	due []*raft.Write // of the current turn; needs Node.turning
-
 	applying   sync.Mutex // owns the Applier. Its goroutine unlocks it only while it waits
 	unfinished bool       // an inline job has begun and not ended, as after a panic; needs applying
 	saving     *save      // the applier's
@@ -326,15 +324,7 @@ func (w *workers) runTicker() {
 }
 
 // WriteLog implements Driver.
-func (w *workers) WriteLog(x *raft.Write) { w.due = append(w.due, x) }
-
-// startWrites ends a turn. Go runs the goroutine that was woken last first, and the commit waits for the disk, not for the applier.
-func (w *workers) startWrites() {
-	for _, x := range w.due {
-		w.writes <- x
-	}
-	empty(&w.due)
-}
+func (w *workers) WriteLog(x *raft.Write) { w.writes <- x }
 
 // Apply implements Driver.
 func (w *workers) Apply(j *Job) {

@@ -98,7 +98,6 @@ func (n *Node) turn() {
 	defer n.w.caught("the loop")
 	now := n.since()
 	n.turns.Turn(now)
-	n.w.startWrites()
 	if n.replica.statusOld {
 		n.replica.statusOld = false
 		n.publish()
@@ -125,6 +124,5 @@ func (n *Node) endTurns(fatal error) error {
 func (n *Node) leave() {
 	defer n.w.caught("the loop")
 	n.turns.Leave(ErrShutdown)
-	n.w.startWrites()
 	n.publish()
 }
