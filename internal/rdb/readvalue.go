@@ -65,9 +65,7 @@ func (d *decoder) finish() {
 func (d *decoder) add(k Kind, member ...[]byte) {
 	d.Kind = k
 	d.reserve(member)
-	for _, e := range member { // faster than one append for so few
-		d.Elements = append(d.Elements, e)
-	}
+	d.Elements = append(d.Elements, member...)
 }
 
 func (d *decoder) addScored(member []byte, score float64) {
