@@ -76,21 +76,24 @@ func (m *Machine) block(c *Command, _ *item, dst []byte) []byte {
 func (m *Machine) transaction(commands [][]byte, dst []byte) []byte {
 	s, start, n := m.st, len(dst), m.revocable(commands)
 	dst = appendArray(dst, len(commands))
-	first, admitted, steps := len(dst), m.admission, m.steps
+	first, steps := len(dst), m.steps
 	s.begin()
 	s.bufferChanges()
-	if dst = m.runUntilRefused(commands[:n], dst); m.refused != "" {
+	dst = m.runUntilRefused(commands[:n], dst)
+	if s.deferred = nil; m.refused != "" {
 		s.rollback()
 		return appendError(dst[:start], "EXECABORT Transaction discarded because of: "+m.refused)
 	}
-	if s.journal.overflowed {
-		// The transaction is now known to succeed, so a second run can report its changes as they happen.
+	if s.journal.dropped {
+		// The transaction is now known to succeed. A second run needs no undo, reports its
+		// changes as they happen, and carries out the removals that the first one deferred.
 		s.rollback()
 		s.begin()
-		counter := m.onLookup
-		m.admission, m.steps, m.onLookup = admitted, steps, nil
+		s.journal.certain = true
+		admitted, counter := m.admission, m.onLookup
+		m.admission, m.steps, m.onLookup = admission{}, steps, nil
 		dst = m.runUntilRefused(commands[:n], dst[:first])
-		m.onLookup = counter
+		m.admission, m.onLookup = admitted, counter
 	}
 	s.commit()
 	for _, b := range commands[n:] {
@@ -112,8 +115,7 @@ func (m *Machine) runUntilRefused(commands [][]byte, dst []byte) []byte {
 		case len(dst)-start > m.st.replyLimit(maxBlockReply):
 			m.refusal("ERR the replies of the transaction exceed %d bytes", m.st.replyLimit(maxBlockReply))
 		default:
-			m.st.journal.announce(&m.nested)
-			dst = m.dispatch(&m.nested, dst)
+			dst = m.dispatchRevocably(&m.nested, dst)
 		}
 	}
 	return dst

@@ -42,17 +42,28 @@ func (r *rig) script(v *View, commands ...Command) (entry []byte, replies string
 	return entry, strings.Join(list, " ")
 }
 
-func TestScriptDefersLargeRemoval(t *testing.T) {
+// inPlaceView returns a view as the server makes it.
+func (r *rig) inPlaceView() *View {
+	v := r.m.View(r.now)
+	v.AllowInPlace()
+	return v
+}
+
+func TestScriptRemovesAnyNumberOfMembers(t *testing.T) {
 	r, removal := withLargeZSet(t, 250_000, 5000)
-	entry, got := r.script(r.m.View(r.now), removal, cmd(OpZRem, "z", "0"))
-	if entry != nil || !strings.HasPrefix(got, "5000 -ERR keeping the old values for a rollback") {
-		t.Errorf("a script that needs the remaining members: %s", got)
+	commands := []Command{cmd(OpZAdd, "z", string(scored(1e9)), "new"), removal, cmd(OpZRem, "z", "0", "5000"), cmd(OpZCard, "z")}
+	if entry, got := r.script(r.m.View(r.now), commands...); entry != nil || !strings.Contains(got, "for a rollback") {
+		t.Errorf("a view that must leave the machine unchanged: %s", got)
 	}
 
-	v, before := r.m.View(r.now), liveHeap()
-	entry, got = r.script(v, removal, cmd(OpSet, "done", "1"), cmd(OpZCard, "z"), cmd(OpExpire, "z").with(1e6, FlagIn))
-	if grew := liveHeap() - before; got != "5000 OK 245000 1" || grew > 256<<10 {
+	v, hash, heap, grew := r.inPlaceView(), r.m.Hash(), liveHeap(), int64(0)
+	v.m.onLookup = func(bool) { grew = liveHeap() - heap }
+	entry, got := r.script(v, commands...)
+	if got != "1 5000 1 245000" || grew > 1<<20 {
 		t.Fatalf("replies %s; the heap grew by %d bytes", got, grew)
+	}
+	if r.m.st.check(t); v.InPlace() || r.m.Hash() != hash || r.query(cmd(OpZCard, "z")) != "250000" {
+		t.Fatal("the script changed the machine")
 	}
 	if _, got := r.script(v, cmd(OpZCard, "z")); got != "" {
 		t.Errorf("a script ran on the stale view: %s", got)
@@ -63,9 +74,9 @@ func TestScriptDefersLargeRemoval(t *testing.T) {
 
 	var singly []Command
 	for i := range 10_000 {
-		singly = append(singly, cmd(OpZRem, "z", fmt.Sprint(5000+i)))
+		singly = append(singly, cmd(OpZRem, "z", fmt.Sprint(5001+i)))
 	}
-	if _, got := r.script(r.m.View(r.now), append(singly, singly[9999], cmd(OpZCard, "z"))...); !strings.HasSuffix(got, " 1 0 235000") {
+	if _, got := r.script(r.inPlaceView(), append(singly, singly[9999], cmd(OpZCard, "z"))...); !strings.HasSuffix(got, " 1 0 235000") {
 		t.Errorf("one member per command: %s", got[len(got)-200:])
 	}
 }
@@ -151,27 +162,63 @@ func drawAroundRemovals(rnd *rand.Rand, n int) Command {
 	return list[rnd.IntN(len(list))].In(DB(rnd.IntN(4) / 3))
 }
 
-func TestDeferredRemovalsAgainstImmediateOnes(t *testing.T) {
-	deferred, refused := 0, 0
+// Scripts and transactions without memory for copies give the replies and effects of those that have it, or have no effect.
+func TestRemovalsWithoutMemoryAgainstThoseWithIt(t *testing.T) {
+	deferred, inPlace, refused := 0, 0, 0
 	for seed := range uint64(600) {
 		rnd, n := rand.New(rand.NewPCG(seed, 0)), 3
-		if seed%40 == 0 {
-			n = 300
+		if seed%10 < 2 {
+			n = 150
 		}
 		plain, forced := levelled(t), levelled(t)
 		plain.collections(n)
 		forced.collections(n)
+		var wantEvents, gotEvents []string
+		plain.m.Observe(func(c Change) { wantEvents = append(wantEvents, fmt.Sprint(c.Kind, c.DB, c.Key, c.Event)) })
+		forced.m.Observe(func(c Change) { gotEvents = append(gotEvents, fmt.Sprint(c.Kind, c.DB, c.Key, c.Event)) })
 		for range 4 {
-			commands := make([]Command, 1+rnd.IntN(8))
-			for i := range commands {
-				commands[i] = drawAroundRemovals(rnd, n)
+			commands := []Command{cmd(OpExists, "z")}
+			for range 1 + rnd.IntN(8) {
+				commands = append(commands, drawAroundRemovals(rnd, n))
 			}
 			plain.now += raft.Time(rnd.IntN(2)) * millisecond
 			forced.now = plain.now
-			wantEntry, want := plain.script(plain.m.View(plain.now), commands...)
+			// The first lookup uses up the memory. With the second share, only large copies are refused.
+			var starved *Machine
+			var deferrals map[*item]*deferredRemoval
+			forced.m.onLookup = func(bool) {
+				if s := forced.m.st; starved != nil {
+					deferrals = map[*item]*deferredRemoval{}
+					starved.admission.undo.copied, starved.st.deferred = s.scratchLimit(s.used())+1<<20, deferrals
+					starved.admission.start, starved = s.memory.Capacity, nil
+				}
+			}
 
-			v, s := forced.m.View(forced.now), forced.m.st
-			v.held.copied, v.m.st.deferred = s.scratchLimit(s.used())+1<<20, map[*item]*deferredRemoval{}
+			if seed%2 == 0 {
+				starved = forced.m
+				commands = append(commands, cmd(OpSet, "last", "1"))
+				got := forced.quick(block(OpBlock, nil, commands...))
+				if strings.Contains(got, "keeping the old values") {
+					refused++
+					plain.quick(cmd(OpDel, "missing"))
+				} else if want := plain.quick(block(OpBlock, nil, commands...)); got != want {
+					t.Fatalf("seed %d: replies\n%s, want\n%s", seed, got, want)
+				}
+				deferred += len(deferrals)
+				continue
+			}
+
+			wantEntry, want := plain.script(plain.m.View(plain.now), commands...)
+			v := forced.inPlaceView()
+			starved, v.m.onLookup = v.m, forced.m.onLookup
+			if redoAt := rnd.IntN(2 * len(commands)); redoAt > 0 {
+				v.m.onLookup = func(hit bool) {
+					if forced.m.onLookup(hit); !v.InPlace() && len(v.commands) >= redoAt/2 {
+						v.m.admission.undo.exceeded, v.m.admission.undo.clonedFields = true, true
+						inPlace++
+					}
+				}
+			}
 			entry, got := forced.script(v, commands...)
 			if seen, _, cut := strings.Cut(got, "-ERR keeping the old values"); cut {
 				if refused++; entry != nil || !strings.HasPrefix(want, seen) {
@@ -182,16 +229,16 @@ func TestDeferredRemovalsAgainstImmediateOnes(t *testing.T) {
 			if got != want || !bytes.Equal(entry, wantEntry) {
 				t.Fatalf("seed %d: replies and effects\n%s %q, want\n%s %q", seed, got, entry, want, wantEntry)
 			}
-			if deferred += len(v.m.st.deferred); entry != nil {
+			if deferred += len(deferrals); entry != nil {
 				plain.raw(wantEntry)
 				forced.raw(entry)
 			}
 		}
-		if forced.m.st.check(t); forced.m.Hash() != plain.m.Hash() {
-			t.Fatalf("seed %d: the hashes differ", seed)
+		if forced.m.st.check(t); forced.m.Hash() != plain.m.Hash() || !slices.Equal(gotEvents, wantEvents) {
+			t.Fatalf("seed %d: the hashes differ, or the events:\n%q, want\n%q", seed, gotEvents, wantEvents)
 		}
 	}
-	if deferred < 500 || refused < 50 {
-		t.Errorf("only %d removals were deferred and %d scripts refused", deferred, refused)
+	if deferred < 300 || inPlace < 300 || refused < 20 {
+		t.Errorf("only %d removals were deferred, %d scripts ran in place and %d requests were refused", deferred, inPlace, refused)
 	}
 }

@@ -33,7 +33,8 @@ func (m *Machine) del(c *Command, _ *item, dst []byte) []byte {
 	n := int64(0)
 	for _, key := range c.Args {
 		if it := m.st.current(key); it != nil {
-			m.st.remove(it, "del", ofAny)
+			m.st.saveDeleted(it)
+			m.st.removeSaved(it, "del", ofAny)
 			n++
 		}
 	}

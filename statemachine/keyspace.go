@@ -87,18 +87,22 @@ func (ks *keyspace) revert(old *undoStep) {
 	if old.lent {
 		it.keyLen |= valueLent
 	}
+	ks.reinsert(it, old.deadline)
+}
+
+// reinsert stores an item that was removed.
+func (ks *keyspace) reinsert(it *item, deadline int64) {
 	ks.insert(it)
-	ks.schedule(it, old.deadline)
+	ks.schedule(it, deadline)
 	ks.running.Add(it.sum())
 	ks.account(it, 1)
 }
 
-// revertFields undoes one change of a large collection.
-func (ks *keyspace) revertFields(it *item, edits collection.Edits, form byte, version uint64) {
+// revertFields undoes the changes to the collection of a stored item.
+func (ks *keyspace) revertFields(it *item, edits *collection.Edits) {
 	ks.running.Sub(it.sum())
 	ks.account(it, -1)
-	it.content().Undo(edits, form)
-	it.version = version
+	edits.Undo()
 	ks.running.Add(it.sum())
 	ks.account(it, 1)
 }
@@ -387,8 +391,9 @@ func (s *state) edit(it *item, key []byte, k collection.Kind, event string, clas
 			return s.put(it, key, *c, it.deadline, event, class)
 		}
 	} else {
-		s.editLarge(it, c, f)
-		if !c.Empty() {
+		hash := s.beginChange(it)
+		f(c)
+		if s.endChange(it, hash); !c.Empty() {
 			s.touched(it)
 			s.changed(it, event, class)
 			return it
@@ -417,8 +422,14 @@ func (s *state) expire(it *item) { s.remove(it, "expired", ofExpiry) }
 
 // remove takes a stored key away. The event is what observers are told.
 func (s *state) remove(it *item, event string, class byte) {
+	s.saveItem(it)
+	s.removeSaved(it, event, class)
+}
+
+// removeSaved is remove for a caller that writes the journal itself.
+func (s *state) removeSaved(it *item, event string, class byte) {
 	s.touched(it)
-	k := s.beginChange(it)
+	k := s.beginSavedChange(it)
 	s.dropValue(it, k)
 	s.unindex(it)
 	// The tree's nodes share arrays and may hold on to the item for a while.

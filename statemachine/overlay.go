@@ -56,7 +56,7 @@ func (s *state) raised(key []byte) *item {
 		return nil
 	}
 	it := newItem(key)
-	it.setContent(below.content().Clone()) // without the room behind it, which is not ours
+	it.setContent(s.take(below.content())) // without the room behind it, which is not ours
 	it.version = below.version
 	s.over.taken[it.key()] = struct{}{}
 	s.insert(it)

@@ -29,19 +29,17 @@ func (m *Machine) refusal(format string, args ...any) string {
 
 // journal records how to undo the running transaction.
 type journal struct {
-	open  bool
-	steps []undoStep
-	saved map[*item]struct{} // items that have a step
-	ready int                // length of state.ready at the start
-	keys  int                // changed so far, see countKey
-
-	edits   collection.Edits // see editLarge
-	byField bool             // the running command may use edits
+	open    bool
+	certain bool // the transaction is known to succeed, so no item is saved
+	steps   []undoStep
+	saved   map[*item]struct{} // items that have a step
+	deleted collection.Log[deletedItem]
+	ready   int // length of state.ready at the start
 
 	observe     func(Change) // the state's observer, which sees changes only at the commit
 	changes     []Change
 	changeBytes int64 // that they keep in memory
-	overflowed  bool  // they took too much and were dropped; this can differ between nodes
+	dropped     bool  // for lack of memory; this can differ between nodes
 }
 
 // undoStep restores one item, or calls undo.
@@ -51,9 +49,20 @@ type undoStep struct {
 	in       *keyspace
 	it       *item
 	content  collection.Content
-	version  uint64 // 0: the key was missing
+	edits    *collection.Edits // of content, unless that is a clone
+	version  uint64            // 0: the key was missing
 	deadline int64
 	lent     bool
+}
+
+// deletedItem restores an item that the transaction deleted without any other change. It is
+// smaller than the key that it replaces, so that DEL is never refused.
+type deletedItem struct {
+	in               *keyspace
+	it               *item
+	data             *byte
+	valueLen, keyLen uint32
+	deadline         int64
 }
 
 // keepSteps is the capacity that a journal keeps for the next transaction.
@@ -80,34 +89,43 @@ func (s *state) bufferChanges() {
 		j := &s.journal
 		j.changeBytes += changeOverhead + c.RetainedBytes()
 		if capacity := s.memory.Capacity; capacity > 0 && j.changeBytes > capacity/16 {
-			j.changes, j.overflowed = nil, true
-		} else {
+			j.dropChanges()
+		} else if !j.dropped {
 			j.changes = append(j.changes, c)
 		}
 	}
 }
 
+// dropChanges frees the buffered changes. The transaction must then run again to report them.
+func (j *journal) dropChanges() { j.changes, j.dropped = nil, true }
+
+// needs reports whether an item must be saved before it changes.
+func (j *journal) needs(it *item) bool {
+	if !j.open || j.certain {
+		return false
+	}
+	_, saved := j.saved[it]
+	return !saved
+}
+
 // saveItem records an item before the transaction first changes it. A new item has version 0.
 func (s *state) saveItem(it *item) {
 	j := &s.journal
-	if !j.open {
+	if !j.needs(it) {
 		return
 	}
-	if _, saved := j.saved[it]; !saved {
-		s.countKey(it)
-		j.saved[it] = struct{}{}
-		j.steps = append(j.steps, undoStep{
-			in: s.keyspace, it: it, content: it.content().Clone(),
-			version: it.version, deadline: it.deadline, lent: it.keyLen&valueLent != 0,
-		})
+	step := undoStep{in: s.keyspace, it: it, content: it.content(), version: it.version, deadline: it.deadline, lent: it.keyLen&valueLent != 0}
+	if step.edits = step.content.Record(); step.edits == nil {
+		step.content = step.content.Clone()
 	}
+	j.saved[it] = struct{}{}
+	j.steps = append(j.steps, step)
 }
 
-// countKey counts an item that is about to change, unless this entry has changed it before.
-// admitUndo uses the count, so it must not depend on how the journal saves the item.
-func (s *state) countKey(it *item) {
-	if it.version != uint64(s.applied.Index) {
-		s.journal.keys++
+// saveDeleted is saveItem for an item whose value no command will use again.
+func (s *state) saveDeleted(it *item) {
+	if j := &s.journal; j.needs(it) {
+		j.deleted.Add(deletedItem{s.keyspace, it, it.data, it.valueLen, it.keyLen, it.deadline})
 	}
 }
 
@@ -130,6 +148,11 @@ func (s *state) commit() {
 	for _, c := range s.journal.changes {
 		s.journal.observe(c)
 	}
+	for i := range s.journal.steps {
+		if edits := s.journal.steps[i].edits; edits != nil {
+			edits.Keep()
+		}
+	}
 	s.closeJournal()
 }
 
@@ -141,6 +164,16 @@ func (s *state) rollback() {
 		} else {
 			step.in.revert(&step)
 		}
+	}
+	// RENAME moves a collection between items, so it may change only when its own item holds it again.
+	for _, step := range s.journal.steps {
+		if step.edits != nil {
+			step.in.revertFields(step.it, step.edits)
+		}
+	}
+	for d := range s.journal.deleted.Backward() {
+		d.it.data, d.it.valueLen, d.it.keyLen = d.data, d.valueLen, d.keyLen
+		d.in.reinsert(d.it, d.deadline)
 	}
 	s.use(selected) // undoing a SWAPDB renumbers the selected keyspace
 	s.ready = s.ready[:s.journal.ready]
@@ -155,8 +188,7 @@ func (s *state) closeJournal() {
 		return
 	}
 	clear(j.steps)
-	clear(j.edits)
 	clear(j.saved)
 	clear(j.changes)
-	*j = journal{steps: j.steps[:0], edits: j.edits[:0], saved: j.saved, changes: j.changes[:0]}
+	*j = journal{steps: j.steps[:0], saved: j.saved, changes: j.changes[:0]}
 }

@@ -131,3 +131,18 @@ func TestOnlyRefusalsRollBack(t *testing.T) {
 		}
 	}
 }
+
+func TestRollbackRestoresFieldTTLs(t *testing.T) {
+	r := levelled(t)
+	r.quick(cmd(OpHSet, "h", "deleted", "1", "persisted", "2", "incremented", "3", "plain", "4"))
+	r.quick(cmd(OpHExpire, "h", "deleted", "persisted", "incremented").with(1e6, FlagIn))
+	r.quick(cmd(OpSet, "to", "v"))
+	before := r.m.st.running
+	got := r.quick(block(OpBlock, nil,
+		cmd(OpSet, "to", "w"), cmd(OpHDel, "h", "deleted"), cmd(OpHSet, "h", "deleted", "5", "new", "6"), cmd(OpHPersist, "h", "persisted"),
+		cmd(OpRename, "h", "to"), cmd(OpHIncrBy, "to", "incremented").with(1), cmd(OpHExpire, "to", "plain", "new").with(5, FlagIn),
+		cmd(OpSetRange, "never", "x").with(400<<20)))
+	if r.m.st.check(t); !strings.HasPrefix(got, "-EXECABORT") || r.m.st.running != before {
+		t.Errorf("the transaction left a trace, or was not refused: %s", got)
+	}
+}

@@ -82,8 +82,9 @@ type state struct {
 
 	below *state // nil unless this state lies over another one: see overlay.go
 
-	deferred map[*item]*deferredRemoval // nil unless a view has deferred a removal: see deferred.go
+	deferred map[*item]*deferredRemoval // nil unless a removal was deferred: see deferred.go
 	stale    *deferredRemoval           // of a key that the running command looked up
+	inPlace  *inPlace                   // nil unless a view changes the state below it: see inplace.go
 }
 
 func newState(l Limits) *state {

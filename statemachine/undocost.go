@@ -1,6 +1,9 @@
 package statemachine
 
 import (
+	"math"
+	"slices"
+
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
 	"github.com/raftkv/raftkv/statemachine/internal/stream"
 )
@@ -8,6 +11,8 @@ import (
 // A transaction keeps the old state in its journal, and a script below its overlay. New data is counted
 // by admission. This file bounds the rest: a record per changed key, and the parts of values that
 // are copied on write. Like the footprint, the estimate depends only on logical content.
+// Fields that change in place are not charged: their records are smaller than what admission counts
+// for a new field, and than a removed field, which counts as held.
 
 // Estimates in bytes. They belong to MemoryLevel.
 const (
@@ -22,8 +27,9 @@ type undoCost struct {
 	size   int64             // of the state before the previous write
 	freed  int64             // deleted, but still held
 
-	deferring bool // the running command is a removal that the view defers
-	exceeded  bool // a command was refused
+	deferring    bool // the running command is a deferred removal
+	exceeded     bool // a command was refused
+	clonedFields bool // copied includes a hash, set or sorted set
 }
 
 type keyInDB struct {
@@ -39,15 +45,13 @@ func (m *Machine) admitUndo(c *Command) bool {
 	}
 	used := s.used()
 	u.freed, u.size = u.freed+max(u.size-used, 0), used
-	keys, before := s.journal.keys+1, u.copied
+	keys, before := len(s.journal.saved)+1, u.copied
 	for _, ks := range s.databases {
 		if ks.over != nil {
 			keys += ks.tree.Len() // a deleted key costs an overlay little more than its command does
 		}
 	}
 	switch {
-	case c.Op == OpDel && s.below == nil:
-		keys += len(c.Args)
 	case c.Op == OpDel || c.Op == OpFlush:
 		return true
 	case c.Op == OpMSet || c.Op == OpMSetNX:
@@ -60,11 +64,9 @@ func (m *Machine) admitUndo(c *Command) bool {
 		}
 	}
 	left := s.scratchLimit(used+u.freed) - int64(keys)*undoKeyBytes
-	if s.below != nil {
-		u.planDeferral(s, c, u.copied > left, before)
-	}
+	u.planDeferral(s, c, u.copied > left, before)
 	if s.deferred != nil {
-		// Earlier removals may have used up the limit. A view buffers no change events, so it can take their share.
+		// Earlier removals may have used up the limit. No change events are buffered now, so their share is free.
 		left += s.memory.Capacity / 16
 	}
 	if u.copied > left {
@@ -88,9 +90,11 @@ func (c *Command) editedKeys() [][]byte {
 		return c.Args
 	case OpSMove, OpListMove:
 		return c.Args[:2]
+	case OpXReadGroup:
+		return c.Args[2 : len(c.Args)/2+1]
 	case OpAppend, OpSetRange, OpSetBit, OpBitField, OpPFAdd, OpPFMerge,
 		OpHSet, OpHDel, OpHIncrBy, OpHIncrByFloat, OpHExpire, OpHPersist, OpSAdd, OpSRem, OpSPop, OpZAdd, OpZRem, OpZRemRange,
-		OpPush, OpPop, OpLSet, OpLInsert, OpLRem, OpLTrim, OpXAdd, OpXDel, OpXTrim, OpXAck, OpXClaim:
+		OpPush, OpPop, OpLSet, OpLInsert, OpLRem, OpLTrim, OpXAdd, OpXDel, OpXTrim, OpXAck, OpXClaim, OpXAutoClaim, OpXGroupLeave:
 		return c.Args[:1]
 	}
 	return nil
@@ -105,6 +109,12 @@ func (u *undoCost) countCopies(s *state, c *Command, key []byte) {
 	if it.size() <= undoKeyBytes/2 {
 		return
 	}
+	if it.content().Fields() != nil {
+		if s.journal.open || s.inPlace != nil {
+			return
+		}
+		u.clonedFields = true
+	}
 	id, least := keyInDB{s.number, it.key()}, int64(0)
 	shared, seen := u.shared[id]
 	if !seen {
@@ -113,6 +123,9 @@ func (u *undoCost) countCopies(s *state, c *Command, key []byte) {
 	copied := shared // the first change may split all of a string into pages
 	if shared > undoNodeBytes && it.kind() != collection.KindString {
 		copied = min(shared, max(c.scatteredChanges(it), least)*undoNodeBytes)
+		if x, ok := it.content().Large.(*stream.Stream); ok && c.Op != OpXDel { // no other command copies inner chunks
+			copied = min(copied, undoNodeBytes+int64(x.Rows())*pendingFootprint)
+		}
 	}
 	if u.shared == nil {
 		u.shared = make(map[keyInDB]int64)
@@ -144,6 +157,8 @@ func (c *Command) scatteredChanges(it *item) int64 {
 		return int64(len(c.Args) / 2)
 	case c.Op == OpLRem && it.kind() == collection.KindList && c.Num != 1 && c.Num != -1:
 		return countEqual(it.list(), c.Args[1], c.Num)
+	case it.kind() == collection.KindStream && (c.Op == OpXReadGroup || c.Op == OpXAutoClaim || c.Op == OpXGroupLeave):
+		return c.changedDeliveries(it.stream())
 	case c.Op == OpSPop, c.Op == OpZPop:
 		removed = c.Num
 	case c.Op == OpZRemRange && it.kind() == collection.KindZSet:
@@ -157,6 +172,28 @@ func (c *Command) scatteredChanges(it *item) int64 {
 		return 0 // the key is deleted
 	}
 	return removed
+}
+
+// changedDeliveries bounds how many existing pending entries XREADGROUP, XAUTOCLAIM or XGROUP DELCONSUMER changes.
+func (c *Command) changedDeliveries(x *stream.Stream) int64 {
+	if c.Op == OpXAutoClaim {
+		return int64(min(c.Seq, uint64(x.Rows())))
+	}
+	names, most := c.Args[1:], int64(math.MaxInt64)
+	if c.Op == OpXReadGroup {
+		if !slices.ContainsFunc(c.Args[len(c.Args)/2+1:], func(id []byte) bool { return string(id) != ">" }) {
+			return 0
+		}
+		if names = c.Args; c.Num > 0 {
+			most = c.Num
+		}
+	}
+	g, ok := x.Group(names[0])
+	if !ok {
+		return 0
+	}
+	consumer, _ := x.Consumer(&g, names[1])
+	return min(int64(consumer.Pending), most)
 }
 
 // countEqual returns how many elements LREM with this count removes.
@@ -182,7 +219,7 @@ func (m *Machine) revocable(commands [][]byte) int {
 	for c := &m.nested; n > 0 && c.Decode(commands[n-1]) == nil && m.since(c) <= m.st.level; n-- {
 		switch c.Op {
 		case OpDel, OpDelV, OpDelIfEq, OpFlush, OpExpire, OpHDel, OpSRem, OpZRem, OpZRemRange, OpLRem, OpLTrim, OpXDel, OpXTrim, OpXAck,
-			OpExists, OpDBSize, OpHLen, OpSCard, OpZCard, OpLLen, OpXLen:
+			OpXGroupLeave, OpXGroupDestroy, OpExists, OpDBSize, OpHLen, OpSCard, OpZCard, OpLLen, OpXLen:
 		default:
 			return n
 		}

@@ -55,36 +55,67 @@ func TestRollbackMemoryIsBounded(t *testing.T) {
 					t.Errorf("%s: %.100s", what, got)
 				}
 			}
-			transaction("all keys, then a write", true, append(edits, marker)...)
-			if name == "keys" {
-				transaction("DEL, then a write", true, deletion, marker)
-			}
+			transaction("all keys, then a write", name != "lists", append(edits, marker)...)
 			transaction("one key many times", false, append(slices.Repeat(edits[:1], 100), marker)...)
 			transaction("a write, then all keys", !tc.removes, append([]Command{marker}, edits...)...)
-			transaction("a write, then DEL", false, marker, deletion)
+			transaction("DEL, then a write", false, deletion, marker)
 		})
 	}
 }
 
 // Whether a transaction is refused belongs to MemoryLevel: another verdict needs a new level.
-func TestLargeRemovalIsRefusedOnlyWhileItIsRevocable(t *testing.T) {
+func TestTransactionRemovesAnyNumberOfMembers(t *testing.T) {
 	const members, removed = 250_000, 5000
 	r, removal := withLargeZSet(t, members, removed)
-	write, read := cmd(OpSet, "done", "1"), cmd(OpGet, "done")
+	r.quick(cmd(OpSet, "probe", "1"))
+	add, pop := cmd(OpZAdd, "z", string(scored(1e9)), "new"), cmd(OpZPop, "z").with(removed)
+	commands := []Command{cmd(OpExpire, "z").with(1e6, FlagIn), add, removal, pop, cmd(OpZRem, "z", "new"), cmd(OpGet, "probe"), cmd(OpZCard, "z")}
+
+	before := r.m.st.running
+	if got := r.quick(block(OpBlock, nil, append(commands, cmd(OpSetRange, "never", "x").with(400<<20))...)); !strings.Contains(got, "value-bytes") {
+		t.Fatalf("a transaction that ends with too long a string: %.100s", got)
+	}
+	if r.m.st.check(t); r.m.st.running != before {
+		t.Fatal("the rollback left a trace")
+	}
+
+	heap, grew := liveHeap(), int64(0)
+	r.m.onLookup = func(bool) { grew = max(grew, liveHeap()-heap) }
+	if got := r.quick(block(OpBlock, nil, commands...)); !strings.HasSuffix(got, fmt.Sprint(members-2*removed, "]")) {
+		t.Fatalf("%.100s", got)
+	}
+	if grew == 0 || grew > 2*removed*100 {
+		t.Errorf("the heap grew by %d bytes for %d members", grew, 2*removed)
+	}
+}
+
+func TestReadingPendingEntriesAgainIsCharged(t *testing.T) {
+	r := levelled(t)
+	for i := range 160_000 {
+		r.quick(cmd(OpXAdd, "x", fmt.Sprint(i+1, "-0"), "", "f", "v"))
+	}
+	r.quick(cmd(OpXGroupCreate, "x", "g", "0").with(-1))
+	r.quick(cmd(OpXReadGroup, "g", "ann", "x", ">"))
+	r.fill()
+	claim := cmd(OpXAutoClaim, "x", "g", "bob", "0").with(0, FlagJustID)
+	claim.Seq = 10_000
 	for _, tc := range []struct {
-		name     string
-		commands []Command
-		want     string
+		c       Command
+		refused bool
 	}{
-		{"before a write", []Command{removal, write}, "for a rollback"},
-		{"before a read", []Command{removal, read}, "for a rollback"},
-		{"after a write", []Command{write, removal}, fmt.Sprint(removed)},
-		{"before a count", []Command{removal, cmd(OpZCard, "z")}, fmt.Sprint(members - 2*removed)},
-		{"of the whole key", []Command{cmd(OpDel, "z"), write}, "[1"},
+		{cmd(OpXReadGroup, "g", "ann", "x", "0").with(10_000), true},
+		{cmd(OpXReadGroup, "g", "ann", "x", "0").with(100), false},
+		{cmd(OpXReadGroup, "g", "ann", "x", ">"), false},
+		{claim, true},
+		{cmd(OpXGroupLeave, "x", "g", "ann"), true},
+		{cmd(OpXGroupLeave, "x", "g", "bob"), false},
 	} {
-		if got := r.quick(block(OpBlock, nil, tc.commands...)); !strings.Contains(got, tc.want) {
-			t.Errorf("%s: %.100s, want %s", tc.name, got, tc.want)
+		if got := r.quick(block(OpBlock, nil, tc.c, cmd(OpSet, "done", "1"))); strings.Contains(got, "for a rollback") != tc.refused {
+			t.Errorf("%v %q: %.100s", tc.c.Op, tc.c.Args, got)
 		}
+	}
+	if got := r.quick(block(OpBlock, nil, cmd(OpSet, "done", "1"), cmd(OpXGroupLeave, "x", "g", "ann"))); got != "[OK 160000]" {
+		t.Errorf("DELCONSUMER at the end: %.100s", got)
 	}
 }
 

@@ -25,6 +25,8 @@ type View struct {
 	started bool     // a request has run
 	ended   bool     // the overlay is no longer exact, so no other request may run
 
+	allowInPlace bool
+
 	// Of the request that runs.
 	commands [][]byte // its writes
 	bytes    int      // of them
@@ -81,6 +83,7 @@ func (m *Machine) releaseView() {
 
 // reset makes the view as it was before the first script.
 func (v *View) reset(now raft.Time) {
+	v.giveBack()
 	s := v.m.st
 	s.lieOver(v.base.st)
 	s.now = now
@@ -111,6 +114,7 @@ func (v *View) Run(request []byte, eval func(*Command) (reply []byte)) (entry, r
 	if v.ended {
 		return nil, nil
 	}
+	defer v.giveBack()
 	tag, request := Tags{}.Split(request)
 	entry, result = v.runRequest(request, eval)
 	v.started, v.ended = true, v.ended || v.m.st.deferred != nil

@@ -12,8 +12,20 @@ var limitMutants = []mutant{
 		{" && m.st.level >= rollbackLevel", ""},
 	}, []string{"statemachine TestOnlyRefusalsRollBack"}},
 	{"the journal shares a collection", "a limit never splits a transaction or script", "statemachine/rollback.go", []edit{
-		{"it.content().Clone()", "it.content()"},
+		{"step.content = step.content.Clone()", "_ = step"},
 	}, []string{"statemachine TestRefusedTransactionLeavesNoTrace"}},
+	{"a rollback forgets deleted keys", "a limit never splits a transaction or script", "statemachine/rollback.go", []edit{
+		{"\t\td.in.reinsert(d.it, d.deadline)\n", ""},
+	}, []string{"statemachine TestRefusedTransactionLeavesNoTrace"}},
+	{"a rollback forgets field TTLs", "a limit never splits a transaction or script", "statemachine/internal/collection/fieldttl.go", []edit{
+		{"t.edits != nil && old.deadline != deadline", "false"},
+	}, []string{"statemachine TestRollbackRestoresFieldTTLs"}},
+	{"a script's changes in place stay", "only the log changes the state", "statemachine/inplace.go", []edit{
+		{"e.Undo()", "e.Keep()"},
+	}, []string{"statemachine TestScriptRemovesAnyNumberOfMembers"}},
+	{"reads run beside a script in place", "only the log changes the state", "server/resp/scripts.go", []edit{
+		{"!h.view.InPlace() && ", ""},
+	}, []string{"server/resp TestReadsNeverSeeAScriptThatRunsInPlace"}},
 	{"a snapshot repeats a restored key", "a rollback leaves a snapshot intact", "statemachine/freeze.go", []edit{
 		{"if d.any && it.key() == d.key {", "if false {"},
 	}, []string{"statemachine TestRefusedTransactionLeavesNoTrace"}},

@@ -44,11 +44,14 @@ var memoryMutants = []mutant{
 	{"removals need the journal", "removing data is not refused for its size", "statemachine/block.go", []edit{
 		{"m.revocable(commands)", "len(commands)"},
 	}, []string{"statemachine TestRollbackMemoryIsBounded"}},
+	{"a transaction forgets its deferred removals", "a deferred removal takes place", "statemachine/deferred.go", []edit{
+		{"if s.journal.open {", "if false {"},
+	}, []string{"statemachine TestRemovalsWithoutMemoryAgainstThoseWithIt"}},
 	{"all events are buffered", "no transaction or script exhausts the memory", "statemachine/rollback.go", []edit{
 		{"j.changeBytes > capacity/16", "false"},
 	}, []string{"statemachine TestTransactionDoesNotBufferAllEvents"}},
 	{"dropped events are not repeated", "observers see every change", "statemachine/block.go", []edit{
-		{"if s.journal.overflowed {", "if false {"},
+		{"if s.journal.dropped {", "if false {"},
 	}, []string{"statemachine TestTransactionDoesNotBufferAllEvents"}},
 	{"the overlay outlives its run", "the leader holds a script's writes once", "statemachine/machine.go", []edit{
 		{"\tm.releaseView()\n", ""},

@@ -77,6 +77,7 @@ const runBytes = 1 << 20
 func (s *Scripts) Run(now raft.Time, requests [][]byte, stop func() bool) (at raft.Time, ran []node.Ran) {
 	view := s.machine.View(now)
 	view.Limit(s.srv.sizes.Load().Command) // a larger entry might find no room in a frame to the followers
+	view.AllowInPlace()
 	began, size := time.Now(), 0
 	defer s.running.Store(false)
 	for i, b := range requests {
@@ -195,7 +196,7 @@ func (h *host) eval(c *statemachine.Command) []byte {
 	v := h.s.engine.Run(x, script.Run{
 		Keys: args[:c.Num], Args: args[c.Num:], Seed: uint64(h.view.Time()),
 		Limits: script.Limits{Steps: int(h.view.Steps()), Memory: h.s.srv.cfg.ScriptBytes, Reply: h.s.srv.cfg.ScriptBytes},
-		Stop:   func() bool { return h.stop() || h.s.killed.Load() },
+		Stop:   func() bool { return !h.view.InPlace() && h.stop() || h.s.killed.Load() }, // stop also serves reads
 	}, h)
 	w.Value(v)
 	return h.withAudit(w.Bytes())

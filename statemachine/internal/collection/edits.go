@@ -1,12 +1,21 @@
 package collection
 
-import "github.com/raftkv/raftkv/statemachine/internal/codec"
+import (
+	"iter"
 
-// Edits records how to undo changes to large hashes, sets and sorted sets. For a few changes that is much
-// cheaper than a clone, after which each write copies the tree nodes on its path. It ignores field TTLs.
-type Edits []edit
+	"github.com/raftkv/raftkv/statemachine/internal/codec"
+)
 
-// edit is a field as it was before a change.
+// Edits records how to undo changes to a large hash, set or sorted set. A change takes 40 bytes here.
+// After a clone it would copy the tree nodes on its path, several KiB.
+type Edits struct {
+	of        Content
+	form      byte
+	fields    Log[edit]
+	deadlines Log[fieldTTL]
+}
+
+// edit is a field as it was before a change. If it did not exist, only its name matters.
 type edit struct {
 	pair
 	existed bool
@@ -23,37 +32,79 @@ func (c Content) Fields() *Fields {
 	return nil
 }
 
-// Record appends all further changes to edits; nil ends that. It returns the present form, for Undo.
-func (t *Fields) Record(edits *Edits) (form byte) {
-	t.edits = edits
-	return t.form
+// Record records all further changes of a large hash, set or sorted set, until Keep or Undo.
+// It returns nil for other content.
+func (c Content) Record() *Edits {
+	t := c.Fields()
+	if t == nil {
+		return nil
+	}
+	t.edits = &Edits{of: c, form: t.form}
+	return t.edits
 }
 
-// changed records the old state of a field. If it did not exist, only its name matters.
 func (t *Fields) changed(old pair, existed bool) {
 	if t.edits != nil {
-		*t.edits = append(*t.edits, edit{old, existed})
+		t.edits.fields.Add(edit{old, existed})
 	}
 }
 
-// Undo reverts the newest changes, which were recorded on this collection or on one that it is a clone of.
-func (c Content) Undo(edits Edits, form byte) {
-	t := c.Fields()
-	ranked, _ := c.Large.(*Ranked)
+// Keep ends the recording.
+func (e *Edits) Keep() { e.of.Fields().edits = nil }
+
+// Undo ends the recording and reverts the changes.
+func (e *Edits) Undo() {
+	e.Keep()
+	t := e.of.Fields()
+	ranked, _ := e.of.Large.(*Ranked)
 	member := func(f pair) Member { return Member{ReadScore(codec.BytesOf(f.value())), f.name()} }
-	for i := len(edits) - 1; i >= 0; i-- {
-		e := &edits[i]
-		name := codec.BytesOf(e.name())
+	for old := range e.fields.Backward() {
+		name := codec.BytesOf(old.name())
 		if now, ok := t.get(name); ok && ranked != nil {
 			ranked.order.remove(member(now))
 		}
-		if t.remove(name); !e.existed {
+		if !old.existed {
+			t.remove(name)
 			continue
 		}
-		t.put(e.pair)
-		if ranked != nil {
-			ranked.order.add(member(e.pair))
+		if t.put(old.pair); ranked != nil {
+			ranked.order.add(member(old.pair))
 		}
 	}
-	t.form = form
+	for old := range e.deadlines.Backward() {
+		t.setDeadline(codec.BytesOf(old.name), old.deadline)
+	}
+	t.form = e.form
+}
+
+// Log is an append-only list that grows without copying more than one chunk.
+type Log[T any] struct {
+	full [][]T
+	last []T
+}
+
+const logChunk = 1024
+
+func (l *Log[T]) Add(x T) {
+	if len(l.last) >= logChunk && len(l.last) == cap(l.last) {
+		l.full, l.last = append(l.full, l.last), make([]T, 0, logChunk)
+	}
+	l.last = append(l.last, x)
+}
+
+// Backward yields the newest element first.
+func (l *Log[T]) Backward() iter.Seq[*T] {
+	return func(yield func(*T) bool) {
+		for chunk, left := l.last, len(l.full); ; left-- {
+			for i := len(chunk) - 1; i >= 0; i-- {
+				if !yield(&chunk[i]) {
+					return
+				}
+			}
+			if left == 0 {
+				return
+			}
+			chunk = l.full[left-1]
+		}
+	}
 }

@@ -62,7 +62,11 @@ func (x *fieldTTLs) recompute() (s codec.Sum) {
 }
 
 func (t *Fields) setDeadline(name []byte, deadline int64) {
-	if old := (fieldTTL{codec.StringOf(name), t.ttls.deadline(codec.StringOf(name))}); old.deadline != 0 {
+	old := fieldTTL{codec.StringOf(name), t.ttls.deadline(codec.StringOf(name))}
+	if t.edits != nil && old.deadline != deadline {
+		t.edits.deadlines.Add(fieldTTL{string(name), old.deadline})
+	}
+	if old.deadline != 0 {
 		t.ttls.byName.Delete(old)
 		t.ttls.byDeadline.Delete(old)
 		t.size -= old.bytes()
