@@ -147,7 +147,7 @@ func main() {
 			if l := cells(s, has, cls); len(l) > 0 && !*together {
 				c := ready(s)
 				for _, x := range l {
-					c.run(x)
+					c.run(x, rep)
 				}
 				c.stop()
 			}

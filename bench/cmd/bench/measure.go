@@ -22,6 +22,7 @@ type rec struct {
 	System, Test string
 	Clients      int
 	Depth        int
+	Rep          int
 	load.Result
 	Sectors float64 // KiB written to the disk per operation (whole machine)
 	Noise   float64 // user-mode cores used by processes that are not part of the run
@@ -56,9 +57,9 @@ func otherUser(pids []int) float64 {
 }
 
 // measure runs once, and again where others used the machine meanwhile.
-func (c *cluster) measure(test string, lc load.Config) {
+func (c *cluster) measure(test string, rep int, lc load.Config) {
 	for try := 0; try <= *retries; try++ {
-		if c.measureOnce(test, lc, try == *retries) {
+		if c.measureOnce(test, rep, lc, try == *retries) {
 			return
 		}
 	}
@@ -76,7 +77,7 @@ func awaitQuiet(pids []int) {
 	}
 }
 
-func (c *cluster) measureOnce(test string, lc load.Config, last bool) bool {
+func (c *cluster) measureOnce(test string, rep int, lc load.Config, last bool) bool {
 	awaitQuiet(lc.PIDs)
 	d0, t0, n0 := diskKiB(), time.Now(), otherUser(lc.PIDs)
 	r, err := c.verified(lc, load.Run)
@@ -92,7 +93,7 @@ func (c *cluster) measureOnce(test string, lc load.Config, last bool) bool {
 		return false
 	}
 	kib := (diskKiB() - d0) / time.Since(t0).Seconds() * r.Elapsed.Seconds() / float64(max(r.Ops, 1))
-	x := rec{c.s.Name, test, lc.Clients, lc.Depth, r, kib, noise}
+	x := rec{c.s.Name, test, lc.Clients, lc.Depth, rep, r, kib, noise}
 	recs = append(recs, x)
 	if jsonFile != nil {
 		json.NewEncoder(jsonFile).Encode(x)
@@ -120,10 +121,10 @@ func (c *cluster) seqLoad(n int) load.Result {
 	return r
 }
 
-func (c *cluster) run(x cell) {
+func (c *cluster) run(x cell, rep int) {
 	lc := c.config(x.cl)
 	x.mod(&lc)
-	c.measure(x.test, lc)
+	c.measure(x.test, rep, lc)
 }
 
 // ready starts a cluster and loads the key space.
@@ -163,10 +164,12 @@ func interleaved(run []*system, has func(string) bool, cls []int) {
 		for _, x := range longest {
 			for i, c := range cs {
 				if j := slices.IndexFunc(ls[i], func(y cell) bool { return ident(y) == ident(x) }); j >= 0 {
-					c.run(ls[i][j])
+					c.run(ls[i][j], rep)
 				}
 			}
 		}
+		slices.Reverse(cs) // a run can leave work behind that slows the next one
+		slices.Reverse(ls)
 	}
 	for _, c := range cs {
 		c.stop()

@@ -23,6 +23,7 @@ func report(w io.Writer) {
 		head string
 		rows []string
 	}{
+		{"| test | clients | depth | ratio within a repetition | op/s: median (95 % interval) | p99 | repetitions |", ratios(recs)},
 		{"| system | clients | op/s under strace | node 1: calls per op | node 2 | node 3 |", fsyncs},
 		{"| system | test | median ms without writes | each, ms |", failovers},
 		{"| system | keys | load op/s | load: server CPU s | RSS of all nodes MiB | disk of all nodes MiB | all nodes killed -> first linearizable read ms | -> first write ms |", restarts},
