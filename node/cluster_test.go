@@ -5,12 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"io"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/zeebo/xxh3"
 
 	"github.com/raftkv/raftkv/raft"
 )
@@ -66,12 +67,8 @@ func (m *machine) Applied() raft.EntryID         { return m.applied }
 func (m *machine) Now() raft.Time                { return m.now }
 func (m *machine) Deadline() (raft.Time, bool)   { return m.due, m.due > 0 }
 func (m *machine) TickCommand(dst []byte) []byte { return append(dst, "tick"...) }
-func (m *machine) Hash() [16]byte {
-	h := fnv.New128a()
-	h.Write([]byte(strings.Join(m.list, ",")))
-	return [16]byte(h.Sum(nil))
-}
-func (m *machine) Level() uint32 { return max(m.level, 1) }
+func (m *machine) Hash() [16]byte                { return xxh3.HashString128(strings.Join(m.list, ",")).Bytes() }
+func (m *machine) Level() uint32                 { return max(m.level, 1) }
 
 func (m *machine) Freeze() error {
 	m.frozen = []byte(strings.Join(m.list, ","))
