@@ -92,12 +92,17 @@ func (m *Machine) transaction(commands [][]byte, dst []byte) []byte {
 		s.journal.certain = true
 		admitted, counter := m.admission, m.onLookup
 		m.admission, m.steps, m.onLookup = admission{}, steps, nil
-		dst = m.runUntilRefused(commands[:n], dst[:first])
+		dst = m.runAll(commands[:n], dst[:first])
 		m.admission, m.onLookup = admitted, counter
 	}
 	s.commit()
-	for _, b := range commands[n:] {
-		if m.nested.Decode(b) == nil { // revocable has checked it
+	return m.runAll(commands[n:], dst)
+}
+
+// runAll appends the results of commands that no limit refuses.
+func (m *Machine) runAll(commands [][]byte, dst []byte) []byte {
+	for _, b := range commands {
+		if m.nested.Decode(b) == nil { // inspectBlock has checked it
 			dst = m.dispatch(&m.nested, dst)
 		}
 	}

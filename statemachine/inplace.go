@@ -47,7 +47,9 @@ func (v *View) redoInPlace() {
 			m.dispatchRevocably(c, nil)
 		}
 	}
-	s.work, v.changed = work, changed
+	if s.work, v.changed = work, changed; m.refused != "" {
+		v.fault = m.refused + "; the script did nothing"
+	}
 }
 
 // giveBack undoes the changes in place. The overlay is then no longer exact.

@@ -223,12 +223,11 @@ func (s *state) current(key []byte) *item {
 	var it *item
 	if s.over != nil {
 		it = s.raised(key)
-		s.noteLookup(it)
 	} else if it = s.keys.get(key); it != nil && s.due(it) {
 		s.expire(it)
 		return nil
 	}
-	if it != nil && s.fieldsDue(it) {
+	if s.noteLookup(it); it != nil && s.fieldsDue(it) {
 		it, _ = s.expireFields(it)
 	}
 	return it

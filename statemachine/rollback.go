@@ -55,8 +55,8 @@ type undoStep struct {
 	lent     bool
 }
 
-// deletedItem restores an item that the transaction deleted without any other change. It is
-// smaller than the key that it replaces, so that DEL is never refused.
+// deletedItem restores an item that the transaction deleted without any other change. It takes
+// less than half of the smallest key's footprint and is not charged, so that DEL is never refused.
 type deletedItem struct {
 	in               *keyspace
 	it               *item

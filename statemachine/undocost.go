@@ -11,13 +11,14 @@ import (
 // A transaction keeps the old state in its journal, and a script below its overlay. New data is counted
 // by admission. This file bounds the rest: a record per changed key, and the parts of values that
 // are copied on write. Like the footprint, the estimate depends only on logical content.
-// Fields that change in place are not charged: their records are smaller than what admission counts
-// for a new field, and than a removed field, which counts as held.
+// Fields that change in place need no charge: their records are smaller than what admission counts
+// for a new field, and than a removed field, which counts as held. Only SMOVE is neither.
 
 // Estimates in bytes. They belong to MemoryLevel.
 const (
 	undoKeyBytes  = 256     // per changed key
 	undoNodeBytes = 4 << 10 // copied to change one element of a large collection
+	undoEditBytes = 40      // to record a field that changes in place
 )
 
 // undoCost is the memory that the running transaction or script needs in order to be revocable.
@@ -111,6 +112,9 @@ func (u *undoCost) countCopies(s *state, c *Command, key []byte) {
 	}
 	if it.content().Fields() != nil {
 		if s.journal.open || s.inPlace != nil {
+			if c.Op == OpSMove {
+				u.copied += undoEditBytes
+			}
 			return
 		}
 		u.clonedFields = true

@@ -89,6 +89,25 @@ func TestTransactionRemovesAnyNumberOfMembers(t *testing.T) {
 	}
 }
 
+// The first run of a transaction must not pass its limits on elements that a deferred removal has left in place.
+func TestTransactionThatNeedsADeferredKeyHasNoEffect(t *testing.T) {
+	r := levelled(t)
+	for range 5 {
+		r.quick(cmd(OpPush, append([]string{"l"}, slices.Repeat([]string{strings.Repeat("v", 4000), "x"}, 1000)...)...))
+	}
+	r.fill()
+	removal, before := cmd(OpLRem, "l", "x"), r.m.st.running
+	for _, next := range []Command{cmd(OpPop, "l").with(2), cmd(OpLIndex, "l"), cmd(OpRename, "l", "m"), cmd(OpMove, "l").with(1), removal} {
+		got := r.quick(block(OpBlock, nil, removal, next, cmd(OpSet, "done", "1")))
+		if !strings.Contains(got, "for a rollback") || r.m.st.running != before {
+			t.Fatalf("LREM, then %v: %.100s", next.Op, got)
+		}
+	}
+	if got := r.quick(block(OpBlock, nil, removal, cmd(OpLLen, "l"), cmd(OpSet, "done", "1"))); got != "[5000 5000 OK]" {
+		t.Errorf("LREM, then LLEN: %.100s", got)
+	}
+}
+
 func TestReadingPendingEntriesAgainIsCharged(t *testing.T) {
 	r := levelled(t)
 	for i := range 160_000 {

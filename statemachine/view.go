@@ -11,7 +11,7 @@ import (
 
 // View is the state as scripts see it, who run one after the other: with what those
 // before them did. The Machine that it is made of stays as it is, and must do so as
-// long as the view is used; to query it is allowed.
+// long as the view is used; to query it is allowed (but see AllowInPlace).
 //
 //	View(now) ──> Run ──> Run ──> ...
 //	               │       └─ proposed as entry Applied+2, if both changed something

@@ -47,6 +47,9 @@ var memoryMutants = []mutant{
 	{"a transaction forgets its deferred removals", "a deferred removal takes place", "statemachine/deferred.go", []edit{
 		{"if s.journal.open {", "if false {"},
 	}, []string{"statemachine TestRemovalsWithoutMemoryAgainstThoseWithIt"}},
+	{"writes overlook a deferred removal", "a limit never splits a transaction or script", "statemachine/keyspace.go", []edit{
+		{"if s.noteLookup(it); it != nil", "if it != nil"},
+	}, []string{"statemachine TestTransactionThatNeedsADeferredKeyHasNoEffect"}},
 	{"all events are buffered", "no transaction or script exhausts the memory", "statemachine/rollback.go", []edit{
 		{"j.changeBytes > capacity/16", "false"},
 	}, []string{"statemachine TestTransactionDoesNotBufferAllEvents"}},

@@ -379,7 +379,7 @@ func (h *host) do(c *statemachine.Command) (statemachine.Result, error) {
 	return statemachine.DecodeResult(b)
 }
 
-// contain turns a panic into an error. The script has changed only the view, and if it ended
+// contain turns a panic into an error. The view undoes what the script has changed. If it ended
 // the process, it would be retried on the next leader and end that too.
 func (h *host) contain() {
 	if p := recover(); p != nil {
