@@ -73,7 +73,7 @@ func table() string {
 		slices.SortFunc(v, func(a, b rec) int { return int(a.Rate - b.Rate) })
 		if *together {
 			r = v[len(v)/2]
-			r.Sectors = diskPerOp(v)
+			r.Rate, r.Sectors = (r.Rate+v[(len(v)-1)/2].Rate)/2, diskPerOp(v)
 		}
 		fmt.Fprintf(&b, "| %s | %d | %d | %s | %.0f | %s | %s | %s | %.3f | %.3f | %.2f | %d | %.2f | %.0f to %.0f |\n", r.Test, r.Clients, max(r.Depth, 1), r.System, r.Rate, ms(r.P50), ms(r.P99), ms(r.P999), r.ServerCPU, r.ClientCPU, r.Sectors, r.Errs, r.Noise, v[0].Rate, v[len(v)-1].Rate)
 	}
