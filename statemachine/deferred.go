@@ -95,9 +95,12 @@ func (d *deferredRemoval) count(c *Command, it *item) (n int64, valid bool) {
 		valid = ok
 	case OpXAck:
 		g, known := it.stream().Group(c.Args[1])
+		if !known {
+			return 0, false
+		}
 		ids, ok := streamIDs(c.Args[2:])
 		for _, id := range ids {
-			if _, there := it.stream().Delivery(g.Number, id); there && known {
+			if _, there := it.stream().Delivery(g.Number, id); there {
 				d.names[fmt.Sprint(g.Number, " ", id)] = struct{}{}
 			}
 		}

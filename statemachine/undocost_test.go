@@ -176,3 +176,28 @@ func TestWorkIsReportedInsideTransactionsAndScripts(t *testing.T) {
 		t.Errorf("%d calls for 6 MiB", calls)
 	}
 }
+
+func TestAcknowledgingWithoutGroupsAfterADeferredRemoval(t *testing.T) {
+	for _, inScript := range []bool{false, true} {
+		r, removal := levelled(t), cmd(OpXDel, "events")
+		for i := range 17_000 {
+			r.quick(cmd(OpXAdd, "events", fmt.Sprint(i+1, "-1"), "", "f", strings.Repeat("x", 1000)))
+			if i%3 == 0 && i < 15_000 {
+				removal.Args = append(removal.Args, fmt.Append(nil, i+1, "-1"))
+			}
+		}
+		r.fill()
+		commands := []Command{removal, cmd(OpXAck, "events", "workers", "1-1"), cmd(OpSet, "done", "1")}
+		var got string
+		if inScript {
+			entry, replies := r.script(r.inPlaceView(), commands...)
+			r.raw(entry)
+			got = "[" + replies + "]"
+		} else {
+			got = r.quick(block(OpBlock, nil, commands...))
+		}
+		if length := r.query(cmd(OpXLen, "events")); got != "[5000 0 OK]" || length != "12000" {
+			t.Errorf("in a script: %t; replies %.100s, length %s", inScript, got, length)
+		}
+	}
+}
