@@ -9,9 +9,6 @@ import (
 
 // Nothing else is applied while a request runs, so budgets bound its work.
 
-// budgetLevel is the level that raised the limits and made the budgets settings.
-const budgetLevel = 5
-
 const (
 	sectionBudgets = 8  // of a snapshot; present only if a budget was set
 	tagBudgets     = 21 // of the state hash, likewise

@@ -15,7 +15,6 @@ import (
 const OpClock Op = 16
 
 const (
-	clockLevel   = 5
 	sectionClock = 10 // of a snapshot; present only if the offset is not 0
 	tagClock     = 40 // of the state hash: the offset, if it is not 0
 

@@ -18,9 +18,6 @@ type DB uint16
 // MaxDatabases bounds database numbers. It is a constant of the format.
 const MaxDatabases = 1024
 
-// DatabaseLevel is the level that introduced databases other than 0.
-const DatabaseLevel = 5
-
 // Operations across databases.
 const (
 	OpMove      Op = 38 // (key); num is the destination database

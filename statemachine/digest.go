@@ -13,10 +13,6 @@ import (
 // not the whole value again.
 const chunkBytes = 4096
 
-// longStringLevel is the level from which a string of several chunks is hashed as one element, from
-// a sum that it carries and that does not depend on its key. RENAME, COPY and DEL then don't read it.
-const longStringLevel = 5
-
 // hashedAt returns content in the form that a level stores.
 func hashedAt(level uint32, c collection.Content) collection.Content {
 	if level >= longStringLevel && c.Kind == collection.KindString {

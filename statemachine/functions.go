@@ -25,7 +25,6 @@ const FlagFlush Flags = 1
 const FlagFunction Flags = 1 << 4
 
 const (
-	functionLevel    = 5
 	sectionFunctions = 12 // left out if there are no libraries
 )
 

@@ -12,18 +12,37 @@ import "github.com/raftkv/raftkv/raft"
 //
 // Code that means something else from a level on asks state.level.
 
-// scriptLevel is the level from which on there are scripts.
-const scriptLevel = 2
+// level is the newest level that this code knows.
+const level = 6
 
-// collectionLevel is the level from which on keys hold other things than strings.
-const collectionLevel = 3
+// The level from which each feature exists. Levels up to 5 are released: their results never change.
+const (
+	scriptLevel = 2
+	// OneSyncLevel allows logs with one sync per write, which older binaries cannot read (raftlog.Bolt.SyncOnce).
+	OneSyncLevel = 2
 
-// OneSyncLevel is the level from which on logs are written in a way that older binaries
-// can't read, with one sync for each write (raftlog.Bolt.SyncOnce).
-const OneSyncLevel = 2
+	collectionLevel = 3 // keys of other types than string
 
-// WriteOnceLevel is the same for logs that have each large value once (raftlog.Bolt.WriteOnce).
-const WriteOnceLevel = 4
+	// WriteOnceLevel allows logs that store each large value once (raftlog.Bolt.WriteOnce).
+	WriteOnceLevel = 4
+
+	// DatabaseLevel introduced databases other than 0.
+	DatabaseLevel = 5
+	// MemoryLevel introduced the memory limit.
+	MemoryLevel = 5
+	// PipelineLevel introduced OpPipeline.
+	PipelineLevel = 5
+	// UserGuardLevel introduced OpUserGuard.
+	UserGuardLevel = 5
+	budgetLevel    = 5 // higher limits; the budgets of work are settings
+	clockLevel     = 5 // the offset from log time to cluster time
+	functionLevel  = 5
+	rollbackLevel  = 5 // a refusal rolls back its transaction
+	tagLevel       = 5 // tags on forwarded writes
+	// A string of several chunks is hashed as one element, from a sum that it carries
+	// and that does not depend on its key. RENAME, COPY and DEL then don't read it.
+	longStringLevel = 5
+)
 
 func init() {
 	register([]operation{

@@ -20,9 +20,6 @@ const (
 	FlagConfigured                   // the values come from the nodes' configuration
 )
 
-// MemoryLevel is the level that introduced the memory limit.
-const MemoryLevel = 5
-
 // MaxMemoryBytes bounds Memory.Capacity and MaxMemory.Bytes.
 const MaxMemoryBytes int64 = 1 << 60
 

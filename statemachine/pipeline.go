@@ -13,9 +13,6 @@ import (
 // It is no transaction: each command has its own limits, and blocked clients are served after each.
 const OpPipeline Op = 188
 
-// PipelineLevel is the level that introduced OpPipeline.
-const PipelineLevel = 5
-
 // pipelineResultBytes is a constant of the format.
 const pipelineResultBytes = 64 << 10
 

@@ -12,9 +12,6 @@ import (
 // may delete what the refused one should have copied. So a refusal rolls back the whole
 // transaction, from a journal, and makes a View discard the whole script.
 
-// rollbackLevel is the level from which a refusal rolls back its transaction.
-const rollbackLevel = 5
-
 // refuse appends the error of a limit that Redis does not have, and aborts the enclosing transaction
 // or script. The command itself must not have changed anything.
 func (m *Machine) refuse(dst []byte, format string, args ...any) []byte {

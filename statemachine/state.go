@@ -10,9 +10,6 @@ import (
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
 )
 
-// level is the newest level of commands and meanings that this code knows.
-const level = 5
-
 // millisecond in the unit of raft.Time.
 const millisecond = 1_000_000
 

@@ -4,9 +4,6 @@ package statemachine
 // opcode but is not an operation, so a tag is unknown anywhere but at the start of an entry.
 const tagMarker = 14
 
-// tagLevel is the first level with tags.
-const tagLevel = 5
-
 // Tags encodes the tags by which a node recognizes its forwarded writes in the log. A tag is opaque here and never
 // affects the state. Tags implements node.Tagger.
 type Tags struct{}

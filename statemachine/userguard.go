@@ -9,9 +9,6 @@ import (
 // version, and answers nil otherwise. It keeps concurrent changes from removing the last administrator.
 const OpUserGuard Op = 49 // (encoded command, then name and decimal version of each user); version 0: not stored
 
-// UserGuardLevel is the level that introduced OpUserGuard.
-const UserGuardLevel = 5
-
 func init() {
 	register([]operation{
 		{op: OpUserGuard, name: "user-guard", level: UserGuardLevel, class: classPlain, least: 3, most: unbounded, frees: true, run: (*Machine).guardUsers},
