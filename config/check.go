@@ -57,6 +57,7 @@ func (c Config) check(bad map[string]bool) Faults {
 	}
 	k.voters()
 	k.self()
+	k.autoJoin()
 	k.standalone()
 	k.guard()
 	k.backup()
@@ -157,6 +158,15 @@ func (k *checker) self() {
 	// Clients may know a node by other addresses than cluster.voters lists; the other nodes may not.
 	if peer := k.c.Peer.Advertise; k.sound("peer.advertise") && !strings.EqualFold(peer, self.Peer) {
 		k.fault("peer.advertise", peer, "not this node's address in cluster.voters", self.Peer+", or nothing")
+	}
+}
+
+// autoJoin checks that joining is no way around client authentication.
+func (k *checker) autoJoin() {
+	c := k.c
+	if c.Cluster.AutoJoin && c.TLS.Peer.Cert == "" && (c.Redis.PasswordFile != "" || c.TLS.Client.RequireCert) {
+		k.fault("cluster.auto_join", true, "clients must authenticate, but without tls.peer any process at a voter's address could join and receive all data",
+			"false, or set tls.peer")
 	}
 }
 

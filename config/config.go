@@ -53,6 +53,9 @@ type Node struct {
 	// data_dir. If the data is missing at startup, the node then waits for its disk to be mounted instead of
 	// bootstrapping a new cluster. Empty: disabled.
 	GuardFile string `key:"guard_file" is:"path"`
+	// Priority is this node's preference for leadership. The leader hands over to a healthy, caught-up voter with a
+	// higher priority than its own. It does not affect elections.
+	Priority int `key:"priority" default:"0" min:"0" max:"1000"`
 }
 
 // Cluster says who the other nodes are.
@@ -64,6 +67,10 @@ type Cluster struct {
 	// Join makes a node with an empty data directory wait to be added to a running cluster as a learner, instead of
 	// bootstrapping a new cluster.
 	Join bool `key:"join" default:"false"`
+	// AutoJoin lets the nodes listed in voters join without a command: a node with an empty data directory replaces the
+	// dead member of its name, and a new name becomes a voter. Set it on all nodes. A node that joins receives all
+	// data, so a cluster with a password needs tls.peer.
+	AutoJoin bool `key:"auto_join" default:"false"`
 }
 
 // Voter is one of the first members.

@@ -15,6 +15,10 @@ node:
   # different disk than data_dir. If the data is missing at startup, the node then waits for its
   # disk to be mounted instead of bootstrapping a new cluster. Empty: disabled.
   guard_file: ""
+  # priority is this node's preference for leadership. The leader hands over to a healthy, caught-up
+  # voter with a higher priority than its own. It does not affect elections. Default 0. From 0 to
+  # 1000.
+  priority: 0
 
 # cluster configures the initial membership.
 cluster:
@@ -41,6 +45,11 @@ cluster:
   # join makes a node with an empty data directory wait to be added to a running cluster as a
   # learner, instead of bootstrapping a new cluster. Default false.
   join: false
+  # auto_join lets the nodes listed in voters join without a command: a node with an empty data
+  # directory replaces the dead member of its name, and a new name becomes a voter. Set it on all
+  # nodes. A node that joins receives all data, so a cluster with a password needs tls.peer. Default
+  # false.
+  auto_join: false
 
 # redis configures the Redis protocol server.
 redis:
