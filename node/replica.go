@@ -89,7 +89,8 @@ type Replica struct {
 	closing   bool
 	drained   func()
 	bootAt    raft.Index // commit at start, or what a fetched state must reach: below it the state is older than what was shown before
-	wasReady  bool
+	wasReady  bool       // the state has reached bootAt under a leader: stale reads are served
+	catchUp   catchUp
 	isReady   atomic.Bool
 	absurdAt  uint64 // tick from which a message with an absurd term is told of again
 	inTouch   uint64 // tick at which this node last led, or heard a leader
@@ -302,6 +303,7 @@ func (r *Replica) onReceived(ms []raft.Message) {
 			r.noteAbsurd(&ms[i])
 		}
 		r.core.Receive(ms[i])
+		r.noteLeaderCommit(&ms[i])
 	}
 	r.metrics.Received.Add(uint64(len(ms)))
 }
@@ -371,11 +373,13 @@ func (r *Replica) onTick(ev Tick) {
 // lookTicks is the pause between looks at what needs no haste: deadlines, snapshots, members.
 const lookTicks = 10
 
-// setReady notes whether linearizable reads can be served.
+// setReady notes whether the node has caught up and can serve linearizable reads.
 func (r *Replica) setReady() {
-	ready := !r.closing && r.applied >= r.bootAt && r.core.Status().Ready
-	r.isReady.Store(ready)
-	r.wasReady = r.wasReady || ready
+	inTouch := r.core.Status().Ready
+	serves := !r.closing && r.applied >= r.bootAt && inTouch
+	r.wasReady = r.wasReady || serves
+	ready := r.trackCatchUp(inTouch) && serves
+	r.statusOld = r.isReady.Swap(ready) != ready || r.statusOld
 }
 
 // Ready tells whether linearizable reads can be served now. Anybody may ask.

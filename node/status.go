@@ -22,8 +22,9 @@ type Status struct {
 	StableIndex   uint64         `json:"stable_index"`
 	CommitIndex   uint64         `json:"commit_index"`
 	AppliedIndex  uint64         `json:"applied_index"`
-	StateHash     string         `json:"state_hash"` // at applied_index; equal on all nodes at equal index
-	Lag           uint64         `json:"lag"`        // entries that are committed and not applied
+	StateHash     string         `json:"state_hash"`            // at applied_index; equal on all nodes at equal index
+	Lag           uint64         `json:"lag"`                   // entries that the leader has committed and this node has not applied
+	LagUnknown    bool           `json:"lag_unknown,omitempty"` // no leader was heard recently: Lag is only a lower bound
 	LogBytes      int            `json:"log_bytes"`
 	LogFirstIndex uint64         `json:"log_first_index"`
 	SnapshotIndex uint64         `json:"snapshot_index"`
@@ -145,9 +146,8 @@ func (r *Replica) Status() Status {
 	if c.Ready {
 		s.SilenceSeconds = 0
 	}
-	if c.Commit > r.applied {
-		s.Lag = uint64(c.Commit - r.applied)
-	}
+	commit, recent := r.leaderCommit()
+	s.Lag, s.LagUnknown = uint64(commit-min(commit, r.applied)), !recent
 	for _, id := range r.compare.differ {
 		s.Differ = append(s.Differ, idText(id))
 	}

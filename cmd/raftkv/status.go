@@ -137,9 +137,10 @@ func noStatus(rows []client.NodeStatus, err error) error {
 }
 
 func statusRows(nodes []client.NodeStatus) [][]string {
-	commit := uint64(0)
+	commit, known := uint64(0), false
 	for _, s := range nodes {
-		commit = max(commit, s.CommitIndex)
+		commit = max(commit, s.CommitIndex, s.AppliedIndex+s.Lag)
+		known = known || s.Error == "" && !s.LagUnknown
 	}
 	number := func(n uint64) string { return strconv.FormatUint(n, 10) }
 	var rows [][]string
@@ -172,8 +173,12 @@ func statusRows(nodes []client.NodeStatus) [][]string {
 		if leader == "" {
 			leader = s.Leader
 		}
+		lag := "?"
+		if known {
+			lag = number(commit - s.AppliedIndex)
+		}
 		rows = append(rows, []string{dash(s.Name), role, dash(leader), number(s.Term), number(s.LastIndex), number(s.CommitIndex), number(s.AppliedIndex),
-			number(commit - min(s.AppliedIndex, commit)), bytesText(s.LogBytes), bytesText(s.SnapshotBytes), shortVersion(s.Version), s.Endpoint, note})
+			lag, bytesText(s.LogBytes), bytesText(s.SnapshotBytes), shortVersion(s.Version), s.Endpoint, note})
 	}
 	return rows
 }

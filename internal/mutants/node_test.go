@@ -146,8 +146,12 @@ var nodeMutants = []mutant{
 		{"r.waiting+r.writes+r.reads+r.serve.open+r.changes+len(r.transfers) > 0 {", "r.waiting+r.reads+len(r.transfers) > 0 {"},
 	}, []string{"node TestShutdownWaitsForAChange"}},
 	{"ready before the log is replayed", "no reads before what was acknowledged is applied again", "node/replica.go", []edit{
-		{"	ready := !r.closing && r.applied >= r.bootAt && r.core.Status().Ready", "	ready := !r.closing && r.core.Status().Ready"},
+		{"	serves := !r.closing && r.applied >= r.bootAt && inTouch", "	serves := !r.closing && inTouch"},
+		{"	ready := r.trackCatchUp(inTouch) && serves", "	ready := serves"},
 	}, []string{"node TestRestart"}},
+	{"ready before catching up", "a node is ready only once it has applied what the leader had committed", "node/replica.go", []edit{
+		{"	ready := r.trackCatchUp(inTouch) && serves", "	ready := serves"},
+	}, []string{"node TestNotReadyUntilTheLeadersCommitIsApplied"}},
 	{"a state that differs from the majority goes on", "a minority against an agreeing majority stops", "node/compare.go", []edit{
 		{"case most >= need && own.hash != right:", "case false && own.hash != right:"},
 	}, []string{"node TestDivergedMinorityStops"}},

@@ -302,7 +302,11 @@ func infoRaft(_ *Server, st *infoSource, add func(string, any)) {
 	add("raft_last_index", st.LastIndex)
 	add("raft_commit_index", st.CommitIndex)
 	add("raft_applied_index", st.AppliedIndex)
-	add("raft_lag", st.Lag)
+	if st.LagUnknown {
+		add("raft_lag", -1)
+	} else {
+		add("raft_lag", st.Lag)
+	}
 	add("raft_members", len(st.Members))
 }
 

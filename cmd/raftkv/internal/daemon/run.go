@@ -159,7 +159,15 @@ func (d *daemon) ready() error {
 	if slices.ContainsFunc(s.Members, func(m node.MemberStatus) bool { return m.ID == s.ID && m.Full }) {
 		return errors.New("disk space is below disk.reserve_bytes: this node accepts no entries")
 	}
-	return fmt.Errorf("not ready as %s of term %d: %d entries to apply", s.Role, s.Term, s.Lag)
+	return fmt.Errorf("catching up as %s of term %d: %s", s.Role, s.Term, lagText(s))
+}
+
+// lagText says how far a node is behind its leader.
+func lagText(s node.Status) string {
+	if s.LagUnknown {
+		return "lag unknown"
+	}
+	return fmt.Sprintf("%d entries behind", s.Lag)
 }
 
 // now returns the system time, corrected if the cluster has found this node's clock to be wrong.
@@ -248,7 +256,7 @@ func (d *daemon) statusLine() string {
 	if leader == "" {
 		leader = "nobody"
 	}
-	return fmt.Sprintf("%s of term %d; %s leads; %d entries behind", s.Role, s.Term, leader, s.CommitIndex-min(s.CommitIndex, s.AppliedIndex))
+	return fmt.Sprintf("%s of term %d; %s leads; %s", s.Role, s.Term, leader, lagText(s))
 }
 
 // petUntilRunning tells the supervisor that the node is up, and keeps its watchdog
