@@ -46,6 +46,11 @@ type Config struct {
 	MasterName string
 	// SentinelPortOffset is added to the client ports of the other members in SENTINEL SENTINELS.
 	SentinelPortOffset int
+	// NoSentinel removes the SENTINEL command and Sentinel's events. It has no effect with AsSentinel.
+	NoSentinel bool
+	// HideReplicas reports no replicas to Sentinel clients. Set it if the client ports are AsStandalone, which
+	// implies it: clients refuse a listed replica whose ROLE is master.
+	HideReplicas bool
 	// CloseUnavailable closes a connection instead of answering UNKNOWNOUTCOME, CLUSTERDOWN, TRYAGAIN or LOADING.
 	CloseUnavailable bool
 	// Now is the clock of TIME and of the idle times of streams. Default: time.Now.

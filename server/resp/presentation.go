@@ -27,17 +27,24 @@ func (s *Server) presentedStatus() node.Status {
 	return st
 }
 
-// table returns the commands of a presentation.
-func (p Presentation) table() *table {
+// answersSentinel reports whether the server has the SENTINEL command and publishes Sentinel's events.
+func (cfg *Config) answersSentinel() bool { return !cfg.NoSentinel || cfg.Presentation == AsSentinel }
+
+// commands returns the commands of the server's presentation.
+func (cfg *Config) commands() *table {
 	t := newTable()
-	switch p {
+	if !cfg.answersSentinel() {
+		t.remove(func(c *command) bool { return c.group == "sentinel" })
+	}
+	switch cfg.Presentation {
 	case AsStandalone:
 		for _, sub := range t.byName["cluster"].subs {
 			sub.answerWith(func(c *conn, _ [][]byte) { c.w.Error("ERR This instance has cluster support disabled") })
 		}
 	case AsSentinel:
-		t.keepOnly(strings.Fields(`auth client client|getname client|id client|info client|setinfo client|setname command command|count command|docs
-			command|info echo hello info ping psubscribe punsubscribe quit reset role sentinel subscribe unsubscribe`))
+		keep := strings.Fields(`auth client client|getname client|id client|info client|setinfo client|setname command command|count command|docs
+			command|info echo hello info ping psubscribe punsubscribe quit reset role sentinel subscribe unsubscribe`)
+		t.remove(func(c *command) bool { return c.group != "sentinel" && !slices.Contains(keep, c.fullName()) })
 		t.byName["info"].answerWith(sentinelInfo)
 		t.byName["role"].answerWith(sentinelRole)
 	}
@@ -50,9 +57,8 @@ func (c *command) answerWith(local func(*conn, [][]byte)) {
 	c.flags = c.flags&^(fRead|fWrite) | fLocal
 }
 
-// keepOnly removes all rows except the named ones and the subcommands of SENTINEL.
-func (t *table) keepOnly(names []string) {
-	drop := func(c *command) bool { return c.group != "sentinel" && !slices.Contains(names, c.fullName()) }
+// remove deletes the commands and subcommands for which drop returns true.
+func (t *table) remove(drop func(*command) bool) {
 	t.list = slices.DeleteFunc(t.list, drop)
 	for name, c := range t.byName {
 		if c.subs = slices.DeleteFunc(c.subs, drop); drop(c) {
@@ -87,7 +93,7 @@ func sentinelInfo(c *conn, args [][]byte) {
 			status = "ok"
 		}
 		sections = append(sections, fmt.Sprintf("# Sentinel\r\nsentinel_masters:1\r\nsentinel_tilt:0\r\nmaster0:name=%s,status=%s,address=%s,slaves=%d,sentinels=%d\r\n",
-			c.srv.cfg.MasterName, status, joined(t.master.Client), len(t.except(t.master.ID)), len(t.Members)))
+			c.srv.cfg.MasterName, status, joined(t.master.Client), len(c.srv.replicas(t)), len(t.Members)))
 	}
 	c.w.Verbatim(strings.Join(sections, "\r\n"))
 }

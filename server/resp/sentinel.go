@@ -14,6 +14,7 @@ import (
 )
 
 // To Sentinel clients the leader is the master, the other members are its replicas, and every member is a Sentinel.
+// Standalone nodes all report a master, so none of them is listed as a replica.
 
 func init() { register(sentinelCommands) }
 
@@ -75,6 +76,14 @@ func (t *topology) except(id string) (members []node.MemberStatus) {
 	return members
 }
 
+// replicas returns the members that Sentinel clients may use as replicas.
+func (s *Server) replicas(t *topology) []node.MemberStatus {
+	if s.cfg.HideReplicas || s.cfg.Presentation == AsStandalone {
+		return nil
+	}
+	return t.except(t.master.ID)
+}
+
 func (t *topology) quorum() int {
 	voters := 0
 	for _, m := range t.Members {
@@ -112,9 +121,14 @@ func forMaster(reply func(*conn, *topology)) func(*conn, [][]byte) {
 }
 
 func sentinelMasterAddr(c *conn, args [][]byte) {
-	t := c.awaitMaster()
-	if !t.led || string(args[2]) != c.srv.cfg.MasterName {
+	if string(args[2]) != c.srv.cfg.MasterName {
 		c.w.NullArray()
+		return
+	}
+	t := c.awaitMaster()
+	if !t.led {
+		// Predis takes nil to mean that no Sentinel knows the name. This prefix makes it ask the next one.
+		c.w.Error("IDONTKNOW this node reaches no leader; ask another node")
 		return
 	}
 	host, port := splitAddr(t.master.Client)
@@ -153,12 +167,12 @@ func (c *conn) writeInstance(kind, name, host, port, id string, up bool, more ..
 func sentinelMaster(c *conn, t *topology) {
 	host, port := splitAddr(t.master.Client)
 	c.writeInstance("master", c.srv.cfg.MasterName, host, port, t.master.ID, t.led, "role-reported", "master", "config-epoch", t.Term,
-		"num-slaves", len(t.except(t.master.ID)), "num-other-sentinels", len(t.except(t.ID)), "quorum", t.quorum())
+		"num-slaves", len(c.srv.replicas(t)), "num-other-sentinels", len(t.except(t.ID)), "quorum", t.quorum())
 }
 
 func sentinelReplicas(c *conn, t *topology) {
 	masterHost, masterPort := splitAddr(t.master.Client)
-	replicas := t.except(t.master.ID)
+	replicas := c.srv.replicas(t)
 	c.w.Array(len(replicas))
 	for _, m := range replicas {
 		up, link, priority := c.srv.reaches(t, &m), "err", 100

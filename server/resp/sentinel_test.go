@@ -47,7 +47,8 @@ func TestSentinelDiscovery(t *testing.T) {
 	k.expect(":0", "sentinel reset mymaster")
 	for _, leader := range []string{"", "3"} { // none, and one that is unreachable
 		m.SetStatus(func(s *node.Status) { s.Leader, s.SilenceSeconds = leader, 60 })
-		k.expect("nil", "sentinel get-master-addr-by-name jobs")
+		k.expectParts("sentinel get-master-addr-by-name jobs", "-IDONTKNOW ")
+		k.expect("nil", "sentinel get-master-addr-by-name mymaster")
 		k.expectParts("sentinel master jobs", "flags s_down,master,disconnected")
 		k.expectParts("sentinel replicas jobs", "3 flags s_down,slave,disconnected")
 		k.expectParts("sentinel ckquorum jobs", "+OK 2 usable")
@@ -116,5 +117,38 @@ func TestStandaloneFollowerIsAMaster(t *testing.T) {
 	k.expectParts("info", "\nrole:master", "connected_slaves:0", "cluster_enabled:0", "raft_role:follower")
 	for _, request := range []string{"cluster info", "cluster nodes", "cluster countkeysinslot 0"} {
 		k.expect("-ERR This instance has cluster support disabled", request)
+	}
+}
+
+// Predis, redis-rs and redis-client refuse a listed replica whose ROLE is master.
+func TestStandaloneNodesAreNotListedAsReplicas(t *testing.T) {
+	for _, cfg := range []resp.Config{{Presentation: resp.AsStandalone}, {Presentation: resp.AsSentinel, HideReplicas: true}} {
+		m := followerOfThree()
+		addr, _ := resptest.Start(t, m, cfg)
+		k, events := newTalker(t, addr), newTalker(t, addr)
+		k.expect("[]", "sentinel replicas mymaster")
+		k.expectParts("sentinel master mymaster", "num-slaves 0 num-other-sentinels 2")
+		events.say("psubscribe +*")
+		for _, step := range [][2]string{{"3", "b 2 ::1 3"}, {"2", "::1 3 b 2"}} { // no +slave lies between them
+			m.SetStatus(func(s *node.Status) { s.Leader = step[0] })
+			if got := events.hear(); got != "[pmessage +* +switch-master mymaster "+step[1]+"]" {
+				t.Errorf("%v: %s", cfg.Presentation, got)
+			}
+		}
+	}
+}
+
+// StackExchange.Redis takes a server for a Sentinel if SENTINEL MASTERS succeeds and its user may not run INFO.
+func TestClientPortWithoutSentinel(t *testing.T) {
+	m := followerOfThree()
+	addr, s := resptest.Start(t, m, resp.Config{NoSentinel: true})
+	k, events := newTalker(t, addr), newTalker(t, addr)
+	k.expectParts("sentinel masters", "-ERR unknown command")
+	k.expect("[nil]", "command info sentinel")
+	events.say("subscribe +switch-master")
+	m.SetStatus(func(s *node.Status) { s.Leader = "3" })
+	beginShutdown(t, s, k) // which would announce the successor
+	if got := events.rest(); got != "" {
+		t.Errorf("a subscriber got %q", got)
 	}
 }

@@ -25,6 +25,9 @@ type announced struct {
 
 // announce publishes the changes of the topology to this node's subscribers. They do not go through the log.
 func (s *Server) announce() {
+	if !s.cfg.answersSentinel() {
+		return
+	}
 	a := &s.announced
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -41,7 +44,7 @@ func (s *Server) announce() {
 		s.hub.sentinelEvent(switchMaster, s.cfg.MasterName+" "+spaced(a.master)+" "+spaced(t.master.Client))
 	}
 	down := make(map[string]bool)
-	for _, m := range t.except(t.master.ID) {
+	for _, m := range s.replicas(t) {
 		event := func(channel string) {
 			s.hub.sentinelEvent(channel, fmt.Sprintf("slave %s %s @ %s %s", m.Client, spaced(m.Client), s.cfg.MasterName, spaced(t.master.Client)))
 		}

@@ -100,7 +100,7 @@ func New(cfg Config, b Backend, a Admin) *Server {
 	cfg = cfg.withDefaults()
 	s := &Server{
 		cfg: cfg, access: cfg.Access, backend: b, admin: a,
-		table: cfg.Presentation.table(), cursors: newCursors(), ok: []byte(replyOK), pong: []byte(replyPong),
+		table: cfg.commands(), cursors: newCursors(), ok: []byte(replyOK), pong: []byte(replyPong),
 		clock: time.Now(),
 		lns:   make(map[net.Listener]struct{}), conns: make(map[*conn]struct{}), quit: make(chan struct{}),
 	}

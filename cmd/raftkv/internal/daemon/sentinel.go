@@ -20,16 +20,17 @@ func (d *daemon) serveSentinel(ctx context.Context) error {
 	if c.Sentinel.Listen == "" {
 		return nil
 	}
-	ln, err := net.Listen("tcp", c.Sentinel.Listen)
+	port, err := listenSentinel(c.Sentinel.Listen, d.cutOff, d.log)
 	if err != nil {
 		return fmt.Errorf("listen for Sentinel clients on %s: %w; free the address or choose another", c.Sentinel.Listen, err)
 	}
+	var ln net.Listener = port
 	if d.clientTLS != nil {
 		ln = tls.NewListener(ln, d.clientTLS)
 	}
 	cfg := resp.Config{
 		Presentation: resp.AsSentinel, MasterName: c.Sentinel.MasterName, SentinelPortOffset: portOf(c.Sentinel.Listen) - portOf(c.Redis.Listen),
-		Clients: c.Redis.Clients, ValueBytes: sentinelBytes, CommandBytes: sentinelBytes, OutputBytes: sentinelBytes,
+		HideReplicas: c.Redis.Standalone, Clients: c.Redis.Clients, ValueBytes: sentinelBytes, CommandBytes: sentinelBytes, OutputBytes: sentinelBytes,
 		WriteTimeout: c.Redis.WriteTimeout, Connected: d.connected, Version: d.version, Log: d.log,
 	}
 	var changes resp.Admin
@@ -39,6 +40,16 @@ func (d *daemon) serveSentinel(ctx context.Context) error {
 	d.sentinel = resp.New(cfg, backend{d}, changes)
 	d.serve("serve Sentinel clients", func() error { return d.serveRESP(ctx, d.sentinel, ln) })
 	return nil
+}
+
+// cutOffSeconds is how long a node is without a leader before it closes its Sentinel port. During a shorter
+// election, discovery waits for the result.
+const cutOffSeconds = 1.5
+
+// cutOff reports whether this node has been without a leader for longer than an election takes.
+func (d *daemon) cutOff() bool {
+	s := d.node.Status()
+	return s.SilenceSeconds >= cutOffSeconds && (s.Leader == "" || s.Leader != s.ID && !d.connected(s.Leader))
 }
 
 // serveRESP serves a listener from the end of holdClients until the shutdown.
