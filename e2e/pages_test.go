@@ -97,7 +97,7 @@ func TestReadmeWorksAsPrinted(t *testing.T) {
 	parallel(t)
 	const page, session = "../README.md", "Try it"
 	first, second := blocks(t, page, "sh")["raftkv"], blocks(t, page, "console")[session]
-	if len(first) != 2 || len(second) != 1 || !strings.HasSuffix(first[0], "raftkv dev\n") || first[1] != "go test ./...\n" { // which .ci/run runs
+	if len(first) != 2 || len(second) != 1 || !strings.HasSuffix(first[0], "raftkv dev --standalone\n") || first[1] != "go test ./...\n" { // which .ci/run runs
 		t.Fatalf("this test doesn't play all blocks of the page: %q %q", first, second)
 	}
 	type step struct{ command, want string }

@@ -46,6 +46,9 @@ func newConfigCheck() *cobra.Command {
 				return err
 			}
 			warn(c.ErrOrStderr(), l.Warnings)
+			for _, note := range notesOn(l) {
+				fmt.Fprintln(c.ErrOrStderr(), "note:", note)
+			}
 			fmt.Fprintf(c.OutOrStdout(), "%s is valid\n", args[0])
 			return nil
 		},
@@ -78,7 +81,7 @@ func checkedInJSON(w io.Writer, l *config.Loaded, err error) error {
 		What  string `json:"what"`
 		Want  string `json:"allowed,omitempty"`
 	}
-	faults, warnings := []fault{}, []string{}
+	faults, warnings, notes := []fault{}, []string{}, []string{}
 	if list, ok := errors.AsType[config.Faults](err); ok {
 		for _, f := range list {
 			faults = append(faults, fault(f))
@@ -86,9 +89,9 @@ func checkedInJSON(w io.Writer, l *config.Loaded, err error) error {
 	} else if err != nil {
 		faults = append(faults, fault{What: err.Error()})
 	} else {
-		warnings = append(warnings, l.Warnings...)
+		warnings, notes = append(warnings, l.Warnings...), append(notes, notesOn(l)...)
 	}
-	if e := printJSON(w, map[string]any{"valid": err == nil, "faults": faults, "warnings": warnings}); e != nil {
+	if e := printJSON(w, map[string]any{"valid": err == nil, "faults": faults, "warnings": warnings, "notes": notes}); e != nil {
 		return e
 	}
 	return err

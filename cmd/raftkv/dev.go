@@ -34,7 +34,10 @@ func newDev() *cobra.Command {
 			"commands to try. Nodes that die are restarted: kill -9 the leader to watch a failover. Ctrl-C shuts the nodes\n" +
 			"down gracefully and keeps their data for the next start.\n\n" +
 			"By default the nodes listen on 127.0.0.1: for clients on ports 5001, 5002 and so on, for peers from 5101 and\n" +
-			"for HTTP from 5201.",
+			"for HTTP from 5201.\n\n" +
+			"With --standalone every node presents itself as a plain Redis server, which is what a client with one address\n" +
+			"expects. Without it nodes report a Redis Cluster, and followers report a replica. New files record the flag;\n" +
+			"it overrides existing files for one run.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			d.out = c.OutOrStdout()
@@ -63,6 +66,7 @@ func newDev() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&d.layout.dir, "dir", "raftkv-dev", "`directory` of the cluster")
 	f.IntVar(&d.layout.count, "nodes", 3, "how many nodes: 1, 3 or 5")
+	f.BoolVar(&d.layout.standalone, "standalone", false, "present every node as a plain Redis server (redis.standalone)")
 	f.BoolVar(&initOnly, "init-only", false, "only write the files and print the commands that start the nodes")
 	f.StringVar(&d.layout.host, "host", defaultDevHost, "loopback `address` of all nodes")
 	f.IntVar(&d.layout.basePort, "base-port", defaultDevPort, "client ports start at this `port`+1, peer ports at +101, HTTP ports at +201")
@@ -303,7 +307,7 @@ func (d *dev) sayServing(leader *devNode) {
 func (d *dev) sayByHand() {
 	fmt.Fprintf(d.out, "The files of %s are in %s. Start each in a terminal of its own:\n\n", plural(d.layout.count, "node"), d.layout.dir)
 	for i := range d.layout.count {
-		fmt.Fprintf(d.out, "  %s serve --config %s\n", programName(), d.layout.file(i))
+		fmt.Fprintf(d.out, "  %s %s\n", programName(), strings.Join(d.layout.serveArgs(d.layout.file(i)), " "))
 	}
 	fmt.Fprintf(d.out, "\nand then\n\n  %s shell%s\n", programName(), d.endpointsFlag())
 }

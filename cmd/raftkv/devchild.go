@@ -97,7 +97,7 @@ func (d *dev) start(ctx context.Context, n *devNode) error {
 	}
 	defer log.Close() // the child has its own
 	n.logFrom, _ = log.Seek(0, io.SeekEnd)
-	cmd := exec.Command(d.exe, "serve", "--config", n.file)
+	cmd := exec.Command(d.exe, d.layout.serveArgs(n.file)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(os.Environ(), d.env...)
 	if err := d.spawn.start(cmd); err != nil {

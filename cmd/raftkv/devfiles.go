@@ -21,15 +21,25 @@ import (
 //	raftkv-dev/node1/       its data
 //	raftkv-dev/node1.log    its log, appended to; the one before is node1.log.old
 type devLayout struct {
-	dir      string
-	count    int
-	host     string
-	basePort int
-	given    func(flag string) bool // the flag stands on the command line
-	clients  []string               // addresses for clients, of each node; prepare fills it
+	dir        string
+	count      int
+	host       string
+	basePort   int
+	standalone bool
+	given      func(flag string) bool // the flag stands on the command line
+	clients    []string               // addresses for clients, of each node; prepare fills it
 }
 
 func (l *devLayout) file(i int) string { return filepath.Join(l.dir, fmt.Sprintf("node%d.yaml", i+1)) }
+
+// serveArgs returns the arguments that run the node of a file.
+func (l *devLayout) serveArgs(file string) []string {
+	args := []string{"serve", "--config", file}
+	if l.given("standalone") {
+		args = append(args, "--set", fmt.Sprint("redis.standalone=", l.standalone))
+	}
+	return args
+}
 
 func (l *devLayout) check() error {
 	if l.count != 1 && l.count != 3 && l.count != 5 {
@@ -54,6 +64,7 @@ func (l *devLayout) voter(i int) config.Voter {
 // that say otherwise are an error.
 func (l *devLayout) prepare() error {
 	var voters []config.Voter
+	standalone := l.standalone
 	switch old, err := loadConfig(l.file(0), nil); {
 	case errors.Is(err, fs.ErrNotExist):
 		for i := 1; i < 5; i++ {
@@ -67,7 +78,7 @@ func (l *devLayout) prepare() error {
 	case err != nil:
 		return err
 	default:
-		voters = old.Cluster.Voters
+		voters, standalone = old.Cluster.Voters, old.Redis.Standalone
 		if err := l.matches(voters); err != nil {
 			return err
 		}
@@ -78,7 +89,7 @@ func (l *devLayout) prepare() error {
 		if err := os.MkdirAll(l.data(i), 0o700); err != nil {
 			return fmt.Errorf("prepare the cluster's directory: %w", err)
 		}
-		if err := writeNew(l.file(i), devYAML(i, voters)); err != nil {
+		if err := writeNew(l.file(i), devYAML(i, voters, standalone)); err != nil {
 			return fmt.Errorf("write the configuration of %s: %w", v.Name, err)
 		}
 	}
@@ -100,13 +111,16 @@ func (l *devLayout) matches(voters []config.Voter) error {
 func (l *devLayout) data(i int) string { return filepath.Join(l.dir, fmt.Sprintf("node%d", i+1)) }
 
 // devYAML is the configuration of node i; all else is at its default.
-func devYAML(i int, voters []config.Voter) []byte {
+func devYAML(i int, voters []config.Voter, standalone bool) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "# Written by raftkv dev, which keeps what you change here.\n")
 	fmt.Fprintf(&b, "# raftkv config print --config FILE shows every key.\n")
 	fmt.Fprintf(&b, "node:\n  name: %s\n  data_dir: node%d\ncluster:\n  voters:\n", voters[i].Name, i+1)
 	for _, v := range voters {
 		fmt.Fprintf(&b, "    - {name: %s, peer: %q, client: %q, http: %q}\n", v.Name, v.Peer, v.Client, v.HTTP)
+	}
+	if standalone {
+		b.WriteString("redis:\n  standalone: true\n")
 	}
 	return b.Bytes()
 }

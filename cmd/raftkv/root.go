@@ -15,7 +15,7 @@ func newRoot() *cobra.Command {
 		Use:   "raftkv",
 		Short: "A replicated key-value store that speaks the Redis protocol",
 		Long: "raftkv is a distributed key-value store, replicated with Raft. Acknowledged writes survive the loss\n" +
-			"of any minority of its nodes. Try it on this machine with: raftkv dev",
+			"of any minority of its nodes. Try it on this machine with: raftkv dev --standalone",
 		Version:       versionLine(),
 		SilenceErrors: true, // run prints them
 		SilenceUsage:  true,

@@ -64,6 +64,9 @@ func serve(ctx context.Context, file string, flags []config.Flag, stderr *os.Fil
 	for _, w := range l.Warnings {
 		log.Warn(w)
 	}
+	for _, note := range notesOn(l) {
+		log.Info(note)
+	}
 
 	control := daemon.NewControl(l.Config, &lines.level)
 	// Reads the configuration again at each SIGHUP. It lives as long as the process.

@@ -9,3 +9,6 @@ node:
 cluster:
   voters:
     - {name: n1, peer: "127.0.0.1:6480", client: "127.0.0.1:6479", http: "127.0.0.1:6481"}
+# Nodes report a Redis Cluster, and followers a replica. To present each node as a plain Redis server, which suits
+# clients with one address, uncomment this line:
+# redis: {standalone: true}
