@@ -1,7 +1,5 @@
 package statemachine
 
-import "slices"
-
 // The memory limit is enforced here, while an entry is applied. A check before the log would pass
 // any number of small pipelined commands that each allocate megabytes, and every replay would crash.
 
@@ -37,42 +35,23 @@ func (m *Machine) beginAdmission() {
 	}
 }
 
-// grows reports whether a command belongs to Redis's denyoom class.
-func (c *Command) grows() bool {
-	switch c.Op {
-	case OpBlock, OpLimit, OpPublish, OpShardPublish, OpPersist, OpGetEx, OpRename, OpMove, OpSMove,
-		OpXGroupSetID, OpXReadGroup, OpXClaim, OpXAutoClaim:
-		return false
-	case OpPush, OpZAdd:
-		return c.Flags&FlagRequeue == 0
-	}
-	o := c.Op.info()
-	return o.class == classWrite && !o.frees
-}
-
-// addsPending reports whether a command delivers new stream entries that must be acknowledged.
-// Consumers must go on at the limit, but those that never acknowledge must stop somewhere.
-func (c *Command) addsPending() bool {
-	return c.Op == OpXReadGroup && c.Flags&FlagNoAck == 0 &&
-		slices.ContainsFunc(c.Args[len(c.Args)/2+1:], func(id []byte) bool { return string(id) == ">" })
-}
-
 // admit reports whether the memory limit lets a write run. It may evict keys.
 func (m *Machine) admit(c *Command) bool {
-	s, a, grows := m.st, &m.admission, c.grows()
+	s, a, growth := m.st, &m.admission, c.Op.info().growth
 	if (s.journal.open || s.below != nil) && !m.admitUndo(c) {
 		return false
 	}
-	if !grows && c.Op != OpBlock && !c.addsPending() {
+	check := growth.check(c)
+	if check == checkNothing {
 		return true
 	}
-	need := s.growth(c)
+	need, grows := growth.bytes(s, c), check == checkLimit
 	// Never inside a transaction or script, which must not see keys vanish.
 	if s.memory.Max.Policy != NoEviction && !s.journal.open && s.below == nil {
 		m.evictFor(need)
 		a.start = s.used()
 	}
-	if c.Op == OpBlock {
+	if check == checkInside {
 		return true // its commands are checked as they run
 	}
 	if grows && !a.admitted && m.Memory().Full() {

@@ -17,9 +17,12 @@ const maxBit = codec.MaxValueBytes * 8
 
 func init() {
 	register([]operation{
-		{op: OpSetBit, name: "setbit", level: 1, class: classWrite, flags: FlagOne, least: 1, most: 1, strings: firstKey, run: (*Machine).setBit},
-		{op: OpBitOp, name: "bitop", level: 1, class: classWrite, least: 2, most: unbounded, strings: sourceKeys, run: (*Machine).bitOp},
-		{op: OpBitField, name: "bitfield", level: 1, class: classWrite, least: 1, most: unbounded, strings: firstKey, run: (*Machine).bitField},
+		{op: OpSetBit, name: "setbit", level: 1, class: classWrite, flags: FlagOne, least: 1, most: 1, strings: firstKey,
+			edits: firstKey, growth: adds(bitGrowth), undo: undoArguments, run: (*Machine).setBit},
+		{op: OpBitOp, name: "bitop", level: 1, class: classWrite, least: 2, most: unbounded, strings: sourceKeys,
+			edits: noKeys, growth: adds(longestSource), undo: undoKey, run: (*Machine).bitOp},
+		{op: OpBitField, name: "bitfield", level: 1, class: classWrite, least: 1, most: unbounded, strings: firstKey,
+			edits: firstKey, growth: adds(bitFieldGrowth), undo: undoArguments, run: (*Machine).bitField},
 		{op: OpGetBit, name: "getbit", level: 1, class: classRead, least: 1, most: 1, key: stringKey, run: (*Machine).getBit},
 		{op: OpBitCount, name: "bitcount", level: 1, class: classRead, flags: FlagFrom | FlagBits, least: 1, most: 1, key: stringKey, run: (*Machine).bitCount},
 		{op: OpBitPos, name: "bitpos", level: 1, class: classRead, flags: FlagOne | FlagFrom | FlagTo | FlagBits, least: 1, most: 1, key: stringKey, run: (*Machine).bitPos},

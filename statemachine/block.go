@@ -8,7 +8,8 @@ const maxBlockReply = 64 << 20
 
 func init() {
 	register([]operation{
-		{op: OpBlock, name: "exec", level: 1, class: classWrite, most: unbounded, block: true, run: (*Machine).block},
+		{op: OpBlock, name: "exec", level: 1, class: classWrite, most: unbounded, block: true,
+			edits: noKeys, growth: transactionGrowth, undo: undoKey, run: (*Machine).block},
 		{op: OpReadBlock, name: "exec", level: 1, class: classRead, most: unbounded, block: true, run: (*Machine).block},
 	})
 }
@@ -34,7 +35,7 @@ func inspectBlock(block, inner *Command) error {
 			if err := inspectEval(inner); err != nil {
 				return err
 			}
-		case inner.Op == OpZSearch && block.Op == OpBlock: // nodes would differ
+		case i.has(variesByCPU) && block.Op == OpBlock:
 			return &refusedError{fmt.Sprintf("ERR '%v' can't stand inside '%v'", inner.Op, block.Op)}
 		case i.class != classRead && (i.class != classWrite || block.Op == OpReadBlock) || i.block:
 			return &refusedError{fmt.Sprintf("ERR '%v' can't stand inside '%v'", inner.Op, block.Op)}

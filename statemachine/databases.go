@@ -45,8 +45,10 @@ const (
 
 func init() {
 	register([]operation{
-		{op: OpMove, name: "move", level: DatabaseLevel, class: classWrite, least: 1, most: 1, run: (*Machine).moveKey},
-		{op: OpSwapDB, name: "swapdb", level: DatabaseLevel, class: classWrite, frees: true, run: (*Machine).swapDB},
+		{op: OpMove, name: "move", level: DatabaseLevel, class: classWrite, least: 1, most: 1,
+			edits: noKeys, growth: addsNothing, undo: undoRename, run: (*Machine).moveKey},
+		{op: OpSwapDB, name: "swapdb", level: DatabaseLevel, class: classWrite, frees: true,
+			edits: noKeys, growth: addsNothing, undo: undoRename, run: (*Machine).swapDB},
 		{op: OpDatabases, name: "info", level: DatabaseLevel, class: classRead, run: (*Machine).listDatabases},
 	})
 }

@@ -1,6 +1,10 @@
 package statemachine
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/raftkv/raftkv/statemachine/internal/collection"
+)
 
 // Lists and streams are copied on write, in chunks, so a removal at many positions copies much of them. If that
 // needs too much memory, it is deferred: it computes its reply and leaves the elements where they are.
@@ -11,6 +15,15 @@ import "fmt"
 // deferredNameBytes estimates an entry of deferredRemoval.names, without the name.
 const deferredNameBytes = 64
 
+// deferral describes how a removal is deferred.
+type deferral struct {
+	// count returns how many elements or deliveries the command removes, and adds their names to d.
+	// It reports false if the handler would return before it looks at any.
+	count    func(d *deferredRemoval, c *Command, it *item) (n int64, valid bool)
+	elements bool // it shortens the collection
+	named    bool // it names what it removes from a stream, so that another removal may follow
+}
+
 // deferredRemoval describes the elements that an item still holds although a transaction or script removed them.
 type deferredRemoval struct {
 	elements int64
@@ -20,7 +33,8 @@ type deferredRemoval struct {
 // planDeferral decides whether a command is deferred. If so, it replaces the command's copies
 // in the estimate, which was at before, with the memory for its names.
 func (u *undoCost) planDeferral(s *state, c *Command, tooLarge bool, before int64) {
-	if c.Op != OpLRem && c.Op != OpXDel && c.Op != OpXAck {
+	rule := c.Op.info().undo.deferral
+	if rule == nil {
 		return
 	}
 	if u.deferring = tooLarge || s.deferred != nil && s.deferred[s.keys.get(c.Args[0])] != nil; !u.deferring {
@@ -33,7 +47,8 @@ func (u *undoCost) planDeferral(s *state, c *Command, tooLarge bool, before int6
 		s.journal.dropChanges()
 	}
 	delete(u.shared, keyInDB{s.number, string(c.Args[0])})
-	if u.copied = before; c.Op != OpLRem {
+	u.copied = before
+	if rule.named {
 		u.copied += int64(len(c.Args)-1)*deferredNameBytes + int64(EncodedSize(*c))
 	}
 }
@@ -47,24 +62,24 @@ func (s *state) noteLookup(it *item) {
 
 // deferRemoval replaces the handler of a removal from an existing key of the right type.
 func (m *Machine) deferRemoval(c *Command, it *item, dst []byte) []byte {
-	s, d := m.st, m.st.deferred[it]
+	s, d, rule := m.st, m.st.deferred[it], c.Op.info().undo.deferral
 	first := d == nil
 	if first {
-		d = new(deferredRemoval)
-	} else if c.Op == OpLRem {
+		d = &deferredRemoval{names: make(map[string]struct{})}
+	} else if !rule.named {
 		return appendNil(dst) // dispatchRevocably refuses it
 	}
 	s.stale = nil
-	n, valid := d.count(c, it)
+	n, valid := rule.count(d, c, it)
 	if !valid || first && n == 0 {
 		return c.Op.info().run(m, c, it, dst) // changes nothing
 	}
-	if c.Op != OpXAck {
+	if rule.elements {
 		d.elements += n
 	}
 	switch {
 	case n == 0:
-	case c.Op == OpLRem && d.elements == int64(it.list().Len()):
+	case it.kind() == collection.KindList && d.elements == int64(it.list().Len()):
 		s.emptied(it, "", ofAny)
 	default:
 		s.deferred[it] = d
@@ -74,37 +89,32 @@ func (m *Machine) deferRemoval(c *Command, it *item, dst []byte) []byte {
 	return appendInt(dst, n)
 }
 
-// count returns how many elements a command removes, and adds their names to d. It reports false
-// if the command's handler would return before it looks at any element.
-func (d *deferredRemoval) count(c *Command, it *item) (n int64, valid bool) {
-	if c.Op == OpLRem {
-		return countEqual(it.list(), c.Args[1], c.Num), true
+func countLRem(_ *deferredRemoval, c *Command, it *item) (n int64, valid bool) {
+	return countEqual(it.list(), c.Args[1], c.Num), true
+}
+
+func countXDel(d *deferredRemoval, c *Command, it *item) (n int64, valid bool) {
+	before := len(d.names)
+	ids, valid := streamIDs(c.Args[1:])
+	for _, id := range ids {
+		if _, _, there := it.stream().Find(id); there {
+			d.names[id.String()] = struct{}{}
+		}
 	}
-	if d.names == nil {
-		d.names = make(map[string]struct{})
+	return int64(len(d.names) - before), valid
+}
+
+func countXAck(d *deferredRemoval, c *Command, it *item) (n int64, valid bool) {
+	g, known := it.stream().Group(c.Args[1])
+	if !known {
+		return 0, false
 	}
 	before := len(d.names)
-	switch c.Op {
-	case OpXDel:
-		ids, ok := streamIDs(c.Args[1:])
-		for _, id := range ids {
-			if _, _, there := it.stream().Find(id); there {
-				d.names[id.String()] = struct{}{}
-			}
+	ids, valid := streamIDs(c.Args[2:])
+	for _, id := range ids {
+		if _, there := it.stream().Delivery(g.Number, id); there {
+			d.names[fmt.Sprint(g.Number, " ", id)] = struct{}{}
 		}
-		valid = ok
-	case OpXAck:
-		g, known := it.stream().Group(c.Args[1])
-		if !known {
-			return 0, false
-		}
-		ids, ok := streamIDs(c.Args[2:])
-		for _, id := range ids {
-			if _, there := it.stream().Delivery(g.Number, id); there {
-				d.names[fmt.Sprint(g.Number, " ", id)] = struct{}{}
-			}
-		}
-		valid = ok
 	}
 	return int64(len(d.names) - before), valid
 }
@@ -117,10 +127,10 @@ func (m *Machine) dispatchRevocably(c *Command, dst []byte) []byte {
 	if m.st.stale, m.admission.undo.deferring = nil, false; d == nil {
 		return dst
 	}
-	switch c.Op {
-	case OpExists, OpTTL, OpDeadline, OpExpire, OpPersist, OpDel, OpRandomKey:
+	switch o := c.Op.info(); {
+	case o.has(ignoresElements):
 		return dst
-	case OpLLen, OpXLen:
+	case o.has(countsElements):
 		if res, _ := DecodeResult(dst[from:]); res.Kind == ResultInt {
 			return appendInt(dst[:from], res.Int-d.elements)
 		}

@@ -32,8 +32,10 @@ const maxPayload = 512 << 20
 
 func init() {
 	register([]operation{
-		{op: OpRestore, name: "restore", level: 5, class: classWrite, flags: FlagReplace | FlagIn | FlagAt, least: 2, most: 2, key: anyKey, run: (*Machine).restoreKey},
-		{op: OpXState, name: "raft|xstate", level: 5, class: classWrite, least: 2, most: 2, key: streamKey, run: (*Machine).xstate},
+		{op: OpRestore, name: "restore", level: 5, class: classWrite, flags: FlagReplace | FlagIn | FlagAt, least: 2, most: 2, key: anyKey,
+			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*Machine).restoreKey},
+		{op: OpXState, name: "raft|xstate", level: 5, class: classWrite, least: 2, most: 2, key: streamKey,
+			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*Machine).xstate},
 		{op: OpDump, name: "dump", level: 5, class: classRead, least: 1, most: 1, key: anyKey, run: (*Machine).dumpKey},
 	})
 }

@@ -82,8 +82,7 @@ type tracking struct {
 
 // trackingFor leaves out commands that only inspect a key, so that monitoring does not keep keys alive.
 func (m *Machine) trackingFor(op Op) tracking {
-	switch op {
-	case OpTTL, OpDeadline, OpEncoding, OpMemory, OpWatch, OpEvict:
+	if op.info().has(noTouch) {
 		return tracking{}
 	}
 	return tracking{m.usage, !op.ReadOnly()}
@@ -105,7 +104,8 @@ const (
 
 func init() {
 	register([]operation{
-		{op: OpEvict, name: "evict", level: MemoryLevel, class: classPlain, least: 2, most: 2 * maxVictims, step: 2, frees: true, run: (*Machine).evict},
+		{op: OpEvict, name: "evict", level: MemoryLevel, class: classPlain, least: 2, most: 2 * maxVictims, step: 2, frees: true,
+			traits: noTouch, run: (*Machine).evict},
 		{op: OpVictims, name: "victims", level: MemoryLevel, class: classRead, noScript: true, run: (*Machine).pickVictims},
 	})
 }

@@ -4,10 +4,14 @@ import "math"
 
 func init() {
 	register([]operation{
-		{op: OpExpire, name: "expire", level: 1, class: classWrite, flags: FlagIn | FlagAt | FlagNX | FlagXX | FlagGT | FlagLT, least: 1, most: 1, frees: true, run: (*Machine).expire},
-		{op: OpPersist, name: "persist", level: 1, class: classWrite, least: 1, most: 1, run: (*Machine).persist},
-		{op: OpTTL, name: "pttl", level: 1, class: classRead, least: 1, most: 1, key: anyKey, run: (*Machine).ttl},
-		{op: OpDeadline, name: "pexpiretime", level: 1, class: classRead, least: 1, most: 1, key: anyKey, run: (*Machine).ttl},
+		{op: OpExpire, name: "expire", level: 1, class: classWrite, flags: FlagIn | FlagAt | FlagNX | FlagXX | FlagGT | FlagLT, least: 1, most: 1, frees: true,
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: neverRefused | ignoresElements, run: (*Machine).expire},
+		{op: OpPersist, name: "persist", level: 1, class: classWrite, least: 1, most: 1,
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: ignoresElements, run: (*Machine).persist},
+		{op: OpTTL, name: "pttl", level: 1, class: classRead, least: 1, most: 1, key: anyKey,
+			traits: ignoresElements | noTouch, run: (*Machine).ttl},
+		{op: OpDeadline, name: "pexpiretime", level: 1, class: classRead, least: 1, most: 1, key: anyKey,
+			traits: ignoresElements | noTouch, run: (*Machine).expireTime},
 	})
 }
 
@@ -60,12 +64,20 @@ func (m *Machine) persist(c *Command, _ *item, dst []byte) []byte {
 	return appendInt(dst, 0)
 }
 
-// ttl answers OpTTL and OpDeadline.
-func (m *Machine) ttl(c *Command, it *item, dst []byte) []byte {
+func (m *Machine) ttl(_ *Command, it *item, dst []byte) []byte {
+	return appendInt(dst, m.st.keyTTL(it, false))
+}
+
+func (m *Machine) expireTime(_ *Command, it *item, dst []byte) []byte {
+	return appendInt(dst, m.st.keyTTL(it, true))
+}
+
+// keyTTL is reportTTL for a key, or -2 if it is missing.
+func (s *state) keyTTL(it *item, absolute bool) int64 {
 	if it == nil {
-		return appendInt(dst, -2)
+		return -2
 	}
-	return appendInt(dst, m.st.reportTTL(it.deadline, c.Op == OpDeadline))
+	return s.reportTTL(it.deadline, absolute)
 }
 
 // reportTTL returns a deadline as Unix time or as a TTL, in milliseconds, or -1 if there is none.

@@ -31,8 +31,10 @@ const maxFieldExpiry = 1<<46 - 1
 
 func init() {
 	register([]operation{
-		{op: OpHExpire, name: "hexpire", level: 5, class: classWrite, flags: FlagIn | FlagAt | FlagNX | FlagXX | FlagGT | FlagLT, least: 2, most: unbounded, key: hashKey, run: (*Machine).hexpire},
-		{op: OpHPersist, name: "hpersist", level: 5, class: classWrite, least: 2, most: unbounded, key: hashKey, frees: true, run: (*Machine).hpersist},
+		{op: OpHExpire, name: "hexpire", level: 5, class: classWrite, flags: FlagIn | FlagAt | FlagNX | FlagXX | FlagGT | FlagLT, least: 2, most: unbounded, key: hashKey,
+			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*Machine).hexpire},
+		{op: OpHPersist, name: "hpersist", level: 5, class: classWrite, least: 2, most: unbounded, key: hashKey, frees: true,
+			edits: firstKey, growth: addsNothing, undo: undoArguments, run: (*Machine).hpersist},
 		{op: OpHTTL, name: "hpttl", level: 5, class: classRead, flags: FlagAt, least: 2, most: unbounded, key: hashKey, run: (*Machine).httl},
 	})
 }

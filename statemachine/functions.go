@@ -33,8 +33,10 @@ type library struct{ name, functions, source string }
 
 func init() {
 	register([]operation{
-		{op: OpFunctionLoad, name: "function|load", level: functionLevel, class: classWrite, flags: FlagReplace | FlagFlush, most: unbounded, step: 3, run: (*Machine).loadLibraries},
-		{op: OpFunctionDelete, name: "function|delete", level: functionLevel, class: classWrite, most: 1, frees: true, run: (*Machine).deleteLibraries},
+		{op: OpFunctionLoad, name: "function|load", level: functionLevel, class: classWrite, flags: FlagReplace | FlagFlush, most: unbounded, step: 3,
+			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*Machine).loadLibraries},
+		{op: OpFunctionDelete, name: "function|delete", level: functionLevel, class: classWrite, most: 1, frees: true,
+			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*Machine).deleteLibraries},
 		{op: OpFunctions, name: "function|list", level: functionLevel, class: classRead, run: (*Machine).listLibraries},
 	})
 }

@@ -33,17 +33,23 @@ const (
 
 func init() {
 	register([]operation{
-		{op: OpHSet, name: "hset", level: collectionLevel, class: classWrite, flags: FlagNX, least: 3, most: unbounded, key: hashKey, run: (*Machine).hset},
-		{op: OpHDel, name: "hdel", level: collectionLevel, class: classWrite, least: 2, most: unbounded, key: hashKey, frees: true, run: (*Machine).hdel},
-		{op: OpHIncrBy, name: "hincrby", level: collectionLevel, class: classWrite, least: 2, most: 2, key: hashKey, run: (*Machine).hincr},
-		{op: OpHIncrByFloat, name: "hincrbyfloat", level: collectionLevel, class: classWrite, least: 3, most: 3, key: hashKey, run: (*Machine).hincrFloat},
+		{op: OpHSet, name: "hset", level: collectionLevel, class: classWrite, flags: FlagNX, least: 3, most: unbounded, key: hashKey,
+			edits: firstKey, growth: addsArguments, undo: undoPairs, run: (*Machine).hset},
+		{op: OpHDel, name: "hdel", level: collectionLevel, class: classWrite, least: 2, most: unbounded, key: hashKey, frees: true,
+			edits: firstKey, growth: addsNothing, undo: undoArguments, traits: neverRefused, run: (*Machine).hdel},
+		{op: OpHIncrBy, name: "hincrby", level: collectionLevel, class: classWrite, least: 2, most: 2, key: hashKey,
+			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*Machine).hincr},
+		{op: OpHIncrByFloat, name: "hincrbyfloat", level: collectionLevel, class: classWrite, least: 3, most: 3, key: hashKey,
+			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*Machine).hincrFloat},
 		{op: OpHGet, name: "hget", level: collectionLevel, class: classRead, least: 2, most: 2, key: hashKey, run: (*Machine).hget},
 		{op: OpHMGet, name: "hmget", level: collectionLevel, class: classRead, least: 2, most: unbounded, key: hashKey, run: (*Machine).hmget},
 		{op: OpHAll, name: "hgetall", level: collectionLevel, class: classRead, flags: FlagNames | FlagValues, least: 1, most: 1, key: hashKey, run: (*Machine).hall},
-		{op: OpHLen, name: "hlen", level: collectionLevel, class: classRead, least: 1, most: 1, key: hashKey, run: (*Machine).hlen},
+		{op: OpHLen, name: "hlen", level: collectionLevel, class: classRead, least: 1, most: 1, key: hashKey,
+			traits: neverRefused, run: (*Machine).hlen},
 		{op: OpHStrlen, name: "hstrlen", level: collectionLevel, class: classRead, least: 2, most: 2, key: hashKey, run: (*Machine).hstrlen},
 		{op: OpHExists, name: "hexists", level: collectionLevel, class: classRead, least: 2, most: 2, key: hashKey, run: (*Machine).hexists},
-		{op: OpHRandom, name: "hrandfield", level: collectionLevel, class: classRead, flags: FlagValues, least: 1, most: 1, key: hashKey, run: (*Machine).hrandfield},
+		{op: OpHRandom, name: "hrandfield", level: collectionLevel, class: classRead, flags: FlagValues, least: 1, most: 1, key: hashKey,
+			traits: seedInSeq, run: (*Machine).hrandfield},
 		{op: OpHScan, name: "hscan", level: collectionLevel, class: classRead, least: 1, most: 2, key: hashKey, run: (*Machine).hscan},
 	})
 }

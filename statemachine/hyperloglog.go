@@ -16,8 +16,10 @@ const (
 
 func init() {
 	register([]operation{
-		{op: OpPFAdd, name: "pfadd", level: 5, class: classWrite, least: 1, most: unbounded, key: stringKey, run: (*Machine).pfadd},
-		{op: OpPFMerge, name: "pfmerge", level: 5, class: classWrite, least: 1, most: unbounded, key: stringKey, strings: sourceKeys, run: (*Machine).pfmerge},
+		{op: OpPFAdd, name: "pfadd", level: 5, class: classWrite, least: 1, most: unbounded, key: stringKey,
+			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*Machine).pfadd},
+		{op: OpPFMerge, name: "pfmerge", level: 5, class: classWrite, least: 1, most: unbounded, key: stringKey, strings: sourceKeys,
+			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*Machine).pfmerge},
 		{op: OpPFCount, name: "pfcount", level: 5, class: classRead, least: 1, most: unbounded, key: stringKey, strings: sourceKeys, run: (*Machine).pfcount},
 	})
 }

@@ -16,15 +16,24 @@ const (
 
 func init() {
 	register([]operation{
-		{op: OpDel, name: "del", level: 1, class: classWrite, least: 1, most: unbounded, frees: true, run: (*Machine).del},
-		{op: OpDelV, name: "delv", level: 1, class: classWrite, least: 1, most: 1, frees: true, run: (*Machine).delVersion},
-		{op: OpRename, name: "rename", level: 1, class: classWrite, flags: FlagNX, least: 2, most: 2, run: (*Machine).rename},
-		{op: OpCopy, name: "copy", level: 1, class: classWrite, flags: FlagReplace | FlagToDB, needs: copyNeeds, least: 2, most: 2, run: (*Machine).copyKey},
-		{op: OpFlush, name: "flushall", level: 1, class: classWrite, frees: true, run: (*Machine).flush},
-		{op: OpExists, name: "exists", level: 1, class: classRead, least: 1, most: unbounded, run: (*Machine).exists},
-		{op: OpDBSize, name: "dbsize", level: 1, class: classRead, run: (*Machine).dbSize},
-		{op: OpEncoding, name: "object|encoding", level: 1, class: classRead, least: 1, most: 1, key: anyKey, run: (*Machine).encoding},
-		{op: OpMemory, name: "memory|usage", level: 1, class: classRead, least: 1, most: 1, key: anyKey, run: (*Machine).memoryUsage},
+		{op: OpDel, name: "del", level: 1, class: classWrite, least: 1, most: unbounded, frees: true,
+			edits: noKeys, growth: addsNothing, undo: undoFree, traits: neverRefused | ignoresElements, run: (*Machine).del},
+		{op: OpDelV, name: "delv", level: 1, class: classWrite, least: 1, most: 1, frees: true,
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: neverRefused, run: (*Machine).delVersion},
+		{op: OpRename, name: "rename", level: 1, class: classWrite, flags: FlagNX, least: 2, most: 2,
+			edits: noKeys, growth: addsNothing, undo: undoRename, run: (*Machine).rename},
+		{op: OpCopy, name: "copy", level: 1, class: classWrite, flags: FlagReplace | FlagToDB, needs: copyNeeds, least: 2, most: 2,
+			edits: noKeys, growth: adds(copyGrowth), undo: undoKey, run: (*Machine).copyKey},
+		{op: OpFlush, name: "flushall", level: 1, class: classWrite, frees: true,
+			edits: noKeys, growth: addsNothing, undo: undoFree, traits: neverRefused, run: (*Machine).flush},
+		{op: OpExists, name: "exists", level: 1, class: classRead, least: 1, most: unbounded,
+			traits: neverRefused | ignoresElements, run: (*Machine).exists},
+		{op: OpDBSize, name: "dbsize", level: 1, class: classRead,
+			traits: neverRefused, run: (*Machine).dbSize},
+		{op: OpEncoding, name: "object|encoding", level: 1, class: classRead, least: 1, most: 1, key: anyKey,
+			traits: noTouch, run: (*Machine).encoding},
+		{op: OpMemory, name: "memory|usage", level: 1, class: classRead, least: 1, most: 1, key: anyKey,
+			traits: noTouch | noStats, run: (*Machine).memoryUsage},
 		{op: OpWhole, name: "raft|value", level: collectionLevel, class: classRead, least: 1, most: 1, run: (*Machine).whole},
 	})
 }

@@ -60,7 +60,8 @@ const largeValueBytes = 32 << 20
 
 func init() {
 	register([]operation{
-		{op: OpLimit, name: "limit", level: 1, class: classWrite, least: 1, most: 1, noScript: true, needs: limitNeeds, run: (*Machine).limit},
+		{op: OpLimit, name: "limit", level: 1, class: classWrite, least: 1, most: 1, noScript: true, needs: limitNeeds,
+			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*Machine).limit},
 		{op: OpLimits, name: "raft|limits", level: budgetLevel, class: classRead, noScript: true, run: (*Machine).listLimits},
 	})
 }

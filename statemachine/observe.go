@@ -105,8 +105,10 @@ func (c *Change) RetainedBytes() int64 {
 
 func init() {
 	register([]operation{
-		{op: OpPublish, name: "publish", level: 1, class: classWrite, least: 2, most: 2, run: (*Machine).publish},
-		{op: OpShardPublish, name: "spublish", level: 5, class: classWrite, least: 2, most: 2, run: (*Machine).publish},
+		{op: OpPublish, name: "publish", level: 1, class: classWrite, least: 2, most: 2,
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: keyless, run: (*Machine).publish},
+		{op: OpShardPublish, name: "spublish", level: 5, class: classWrite, least: 2, most: 2,
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: keyless, run: (*Machine).shardPublish},
 	})
 }
 
@@ -176,11 +178,12 @@ func (s *state) gone(key, event string, class byte) {
 }
 
 func (m *Machine) publish(c *Command, _ *item, dst []byte) []byte {
-	kind := ChangeMessage
-	if c.Op == OpShardPublish {
-		kind = ChangeShardMessage
-	}
-	m.st.published(kind, c.Args[0], c.Args[1])
+	m.st.published(ChangeMessage, c.Args[0], c.Args[1])
+	return appendOK(dst)
+}
+
+func (m *Machine) shardPublish(c *Command, _ *item, dst []byte) []byte {
+	m.st.published(ChangeShardMessage, c.Args[0], c.Args[1])
 	return appendOK(dst)
 }
 

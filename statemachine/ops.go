@@ -35,6 +35,22 @@ const (
 	anyKey    keyType = 0xff
 )
 
+// trait is a property that few operations have. Leaving one out is safe, except for variesByCPU and the seeds.
+type trait uint16
+
+const (
+	neverRefused    trait = 1 << iota // adds no data and has a small reply, so at the end of a transaction it needs no journal
+	ignoresElements                   // does not depend on the elements of a key, so it may follow a deferred removal
+	countsElements                    // answers the number of elements, which can be corrected for a deferred removal
+	noTouch                           // is no use of the key for LRU and LFU, so that monitoring does not keep keys alive
+	noStats                           // a read that is no keyspace hit or miss
+	prefetchValue                     // a read of the whole value
+	variesByCPU                       // its result can differ between nodes, so it must stay out of the log
+	keyless                           // a write that changes no key
+	seedInNum                         // Command.Draw puts a random seed into Num
+	seedInSeq                         // or into Seq
+)
+
 // operation is one row of the operation table. Each file registers the rows of its handlers.
 type operation struct {
 	op    Op
@@ -60,6 +76,16 @@ type operation struct {
 	// depends on that order.
 	strings func(*Command) [][]byte
 
+	// A write must have the next three columns. They decide which writes a full node refuses, so
+	// changing them for a released operation needs a new level.
+	edits  func(*Command) [][]byte // the keys whose values it changes in part; noKeys if it only replaces or removes values
+	growth *growthRule             // what it adds to the data, see growth.go
+	undo   *undoRule               // what a rollback must keep, see undocost.go
+
+	traits   trait
+	optional Flags     // with one of these flags, a refusal does not abort the script
+	wait     *waitRule // nil unless the command can block
+
 	// run appends the result to dst. it is nil if the key is missing, and with noKey.
 	run func(m *Machine, c *Command, it *item, dst []byte) []byte
 }
@@ -83,7 +109,7 @@ func register(rows []operation) {
 
 func (o *operation) validate() error {
 	switch {
-	case o.op == 0 || o.op == dbPrefix || o.op.known():
+	case o.op == 0 || o.op == dbPrefix || o.op == tagMarker || o.op.known():
 		return errors.New("opcode is missing or taken")
 	case o.level < 1 || o.level > level:
 		return fmt.Errorf("level %d is not between 1 and %d", o.level, level)
@@ -93,9 +119,32 @@ func (o *operation) validate() error {
 		return errors.New("handler is missing")
 	case o.most < o.least || o.least == 0 && (o.key != noKey || o.strings != nil):
 		return errors.New("number of arguments is invalid")
+	case o.class == classWrite:
+		return o.validateWrite()
+	case o.edits != nil || o.growth != nil || o.undo != nil:
+		return errors.New("only writes have edits, growth and undo")
 	}
 	return nil
 }
+
+func (o *operation) validateWrite() error {
+	if o.edits == nil || o.growth == nil || o.undo == nil {
+		return errors.New("edits, growth or undo is missing")
+	}
+	edits := len(o.edits(&Command{Args: make([][]byte, o.least)})) > 0
+	collectionKey := o.key != noKey && o.key != stringKey && o.key != anyKey
+	switch {
+	case edits != (o.undo.positions != nil):
+		return errors.New("undo must count positions if and only if keys are edited")
+	case collectionKey && !edits && o.level > MemoryLevel: // XSETID and most of XGROUP were released without
+		return errors.New("a write to a collection must name it in edits")
+	case (o.frees || o.has(neverRefused)) && o.growth != addsNothing:
+		return errors.New("a write that frees space or is never refused must add nothing")
+	}
+	return nil
+}
+
+func (o *operation) has(t trait) bool { return o.traits&t != 0 }
 
 // info returns the operation's row. Its class is classNone if the opcode is unknown.
 func (o Op) info() *operation { return &operations[o] }
@@ -145,7 +194,7 @@ func (m *Machine) dispatch(c *Command, dst []byte) []byte {
 			}
 		}
 	}
-	m.reading = o.class == classRead && c.Op != OpMemory
+	m.reading = o.class == classRead && !o.has(noStats)
 	var it *item
 	switch {
 	case o.key == noKey:
@@ -168,6 +217,12 @@ func (m *Machine) dispatch(c *Command, dst []byte) []byte {
 	m.worked(int64(len(dst)-size) + s.work - work)
 	return dst
 }
+
+func noKeys(*Command) [][]byte { return nil }
+
+func allKeys(c *Command) [][]byte { return c.Args }
+
+func twoKeys(c *Command) [][]byte { return c.Args[:2] }
 
 func firstKey(c *Command) [][]byte { return c.Args[:1] }
 

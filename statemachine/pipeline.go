@@ -25,7 +25,7 @@ func init() {
 // InPipeline reports whether OpPipeline may carry the operation.
 func (o Op) InPipeline() bool {
 	i := o.info()
-	return (i.class == classRead || i.class == classWrite) && !i.block && o != OpZSearch
+	return (i.class == classRead || i.class == classWrite) && !i.block && !i.has(variesByCPU)
 }
 
 // inspectPipeline checks the commands of an OpPipeline. inner is scratch.

@@ -47,7 +47,7 @@ func (s *state) prefetch(commands [][]byte) (sum uintptr) {
 		if t := &ks.keys; t.count >= prefetchKeys {
 			hash := maphash.Bytes(t.seed, key)
 			p, tag := t.partOf(hash), tagOf(hash)
-			probes = append(probes, probe{in: p, home: p.home(tag), tag: tag, value: op == OpGet || !op.ReadOnly()})
+			probes = append(probes, probe{in: p, home: p.home(tag), tag: tag, value: op.info().has(prefetchValue) || !op.ReadOnly()})
 		}
 	}
 	for i := range probes {

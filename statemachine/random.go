@@ -9,10 +9,10 @@ import (
 // Draw gives a command that draws something its seed, and does nothing to others. A server that may
 // have to send a command again takes the same one: another would be another request.
 func (c *Command) Draw(seed uint64) {
-	switch c.Op {
-	case OpRandomKey:
+	switch o := c.Op.info(); {
+	case o.has(seedInNum):
 		c.Num = int64(seed)
-	case OpSPop, OpSRandom, OpHRandom, OpZRandom:
+	case o.has(seedInSeq):
 		c.Seq = seed
 	}
 }
@@ -65,7 +65,7 @@ func (m *Machine) random(c *Command, l lot, dst []byte) []byte {
 		each = 2
 	}
 	dst = appendArray(dst, each*int(max(count, -count)))
-	if drawn := int(max(count, -count)); likelyLarge(drawn, n, l.Bytes()) && (each == 2 || c.Op != OpHRandom) {
+	if drawn := int(max(count, -count)); likelyLarge(drawn, n, l.Bytes()) && (each == 2 || c.Op.info().key != hashKey) {
 		dst = reserve(dst, (l.Bytes()/int64(n)+elementHead)*int64(drawn))
 	}
 	seed := codec.Rand(c.Seq)

@@ -15,7 +15,8 @@ func init() {
 	register([]operation{
 		{op: OpScan, name: "scan", level: 1, class: classRead, least: 1, most: 2, run: (*Machine).scan},
 		{op: OpKeys, name: "keys", level: 1, class: classRead, least: 1, most: 1, run: (*Machine).keys},
-		{op: OpRandomKey, name: "randomkey", level: 1, class: classRead, run: (*Machine).randomKey},
+		{op: OpRandomKey, name: "randomkey", level: 1, class: classRead,
+			traits: ignoresElements | seedInNum, run: (*Machine).randomKey},
 		{op: OpScanType, name: "scan", level: collectionLevel, class: classRead, least: 3, most: 3, run: (*Machine).scan},
 	})
 }

@@ -33,8 +33,10 @@ const (
 func init() {
 	// Scripts are bounded, and clients need them to release locks on a full disk.
 	register([]operation{
-		{op: OpScriptLoad, name: "script|load", level: scriptLevel, class: classWrite, flags: FlagSpare, least: 1, most: 1, frees: true, run: (*Machine).loadScript},
-		{op: OpScriptFlush, name: "script|flush", level: scriptLevel, class: classWrite, frees: true, run: (*Machine).flushScripts},
+		{op: OpScriptLoad, name: "script|load", level: scriptLevel, class: classWrite, flags: FlagSpare, least: 1, most: 1, frees: true,
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: keyless, optional: FlagSpare, run: (*Machine).loadScript},
+		{op: OpScriptFlush, name: "script|flush", level: scriptLevel, class: classWrite, frees: true,
+			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*Machine).flushScripts},
 		{op: OpScripts, name: "script|exists", level: scriptLevel, class: classRead, least: 1, most: unbounded, run: (*Machine).knownScripts},
 	})
 }

@@ -18,8 +18,10 @@ const FlagRadius Flags = 1
 
 func init() {
 	register([]operation{
-		{op: OpZStore, name: "geosearchstore", level: collectionLevel, class: classWrite, flags: FlagRadius, least: 1, most: unbounded, run: (*Machine).storeFound},
-		{op: OpZSearch, name: "geosearch", level: collectionLevel, class: classRead, least: 1, most: unbounded, key: zsetKey, run: (*Machine).search},
+		{op: OpZStore, name: "geosearchstore", level: collectionLevel, class: classWrite, flags: FlagRadius, least: 1, most: unbounded,
+			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*Machine).storeFound},
+		{op: OpZSearch, name: "geosearch", level: collectionLevel, class: classRead, least: 1, most: unbounded, key: zsetKey,
+			traits: variesByCPU, run: (*Machine).search},
 	})
 }
 

@@ -77,8 +77,8 @@ func (m *Machine) sinter(c *Command, _ *item, dst []byte) []byte {
 	return appendMembers(dst, found)
 }
 
-// combine makes a new set of those under the keys.
-func (m *Machine) combine(o Op, keys [][]byte) (out collection.Set, fault string) {
+// combine returns the union of the sets under the keys, or with FlagInter their intersection, or with FlagDiff their difference.
+func (m *Machine) combine(how Flags, keys [][]byte) (out collection.Set, fault string) {
 	list, fault := m.setsOf(keys)
 	if fault != "" {
 		return out, fault
@@ -87,13 +87,13 @@ func (m *Machine) combine(o Op, keys [][]byte) (out collection.Set, fault string
 	for _, s := range list {
 		all += int64(s.Len())
 	}
-	switch o {
-	case OpSUnion, OpSUnionStore:
+	switch how {
+	case 0:
 		if fault = m.goThrough(all); fault != "" {
 			return out, fault
 		}
 		return collection.Union(list), ""
-	case OpSInterStore:
+	case FlagInter:
 		out = collection.SetFrom(func(f func([]byte) bool) { fault = m.intersect(list, f) })
 		return out, fault
 	}
@@ -106,16 +106,36 @@ func (m *Machine) combine(o Op, keys [][]byte) (out collection.Set, fault string
 	return collection.Subtract(list[0], list[1:]), ""
 }
 
+func (m *Machine) sunion(c *Command, _ *item, dst []byte) []byte {
+	return m.combined(c, 0, dst)
+}
+
+func (m *Machine) sdiff(c *Command, _ *item, dst []byte) []byte {
+	return m.combined(c, FlagDiff, dst)
+}
+
+func (m *Machine) sunionStore(c *Command, _ *item, dst []byte) []byte {
+	return m.setStore(c, 0, dst)
+}
+
+func (m *Machine) sinterStore(c *Command, _ *item, dst []byte) []byte {
+	return m.setStore(c, FlagInter, dst)
+}
+
+func (m *Machine) sdiffStore(c *Command, _ *item, dst []byte) []byte {
+	return m.setStore(c, FlagDiff, dst)
+}
+
 // combined answers a union or a difference.
-func (m *Machine) combined(c *Command, _ *item, dst []byte) []byte {
+func (m *Machine) combined(c *Command, how Flags, dst []byte) []byte {
 	sources := c.Args
-	if c.Op != OpSUnion {
+	if how == FlagDiff {
 		sources = sources[:1]
 	}
 	if fault := m.needScratch(c.Op, m.st.setBytes(sources)); fault != "" {
 		return appendError(dst, fault)
 	}
-	s, fault := m.combine(c.Op, c.Args)
+	s, fault := m.combine(how, c.Args)
 	if fault != "" {
 		return appendError(dst, fault)
 	}
@@ -126,8 +146,8 @@ func (m *Machine) combined(c *Command, _ *item, dst []byte) []byte {
 }
 
 // setStore replaces what the first key holds, and answers how many members there are.
-func (m *Machine) setStore(c *Command, _ *item, dst []byte) []byte {
-	s, fault := m.combine(c.Op, c.Args[1:])
+func (m *Machine) setStore(c *Command, how Flags, dst []byte) []byte {
+	s, fault := m.combine(how, c.Args[1:])
 	if fault != "" {
 		return appendError(dst, fault)
 	}

@@ -33,7 +33,8 @@ type sorted struct {
 func init() {
 	register([]operation{
 		{op: OpSort, name: "sort", level: collectionLevel, class: classRead, flags: FlagDesc | FlagAlpha | FlagBy, least: 2, most: unbounded, run: (*Machine).sort},
-		{op: OpSortStore, name: "sort", level: collectionLevel, class: classWrite, flags: FlagDesc | FlagAlpha | FlagBy, least: 3, most: unbounded, run: (*Machine).sortStore},
+		{op: OpSortStore, name: "sort", level: collectionLevel, class: classWrite, flags: FlagDesc | FlagAlpha | FlagBy, least: 3, most: unbounded,
+			edits: noKeys, growth: adds(sortGrowth), undo: undoKey, run: (*Machine).sortStore},
 	})
 }
 
@@ -76,7 +77,7 @@ func (m *Machine) sorted(c *Command, key, by []byte, get [][]byte) (out [][]byte
 	}
 	how := c.Flags
 	aside := how&FlagBy != 0 && bytes.IndexByte(by, '*') < 0 // BY nosort: as they are
-	if aside && it.kind() == collection.KindSet && (c.Op == OpSortStore || m.st.below != nil) {
+	if aside && it.kind() == collection.KindSet && (!c.Op.ReadOnly() || m.st.below != nil) {
 		// A set has no order. What is stored, or a script goes on with, gets one.
 		aside, how = false, how&^FlagBy|FlagAlpha
 	}
@@ -122,7 +123,7 @@ func (m *Machine) sorted(c *Command, key, by []byte, get [][]byte) (out [][]byte
 		}
 		for _, pattern := range get {
 			value, ok := m.lookup(pattern, all[i].name)
-			if !ok && c.Op == OpSortStore {
+			if !ok && !c.Op.ReadOnly() {
 				value = []byte{}
 			}
 			out = append(out, value)

@@ -53,12 +53,17 @@ const FlagLastEntry Flags = 1
 func init() {
 	const trims = FlagMaxLen | FlagMinID | FlagWhole
 	register([]operation{
-		{op: OpXAdd, name: "xadd", level: collectionLevel, class: classWrite, flags: trims | FlagLook, least: 5, most: unbounded, key: streamKey, run: (*Machine).xadd},
-		{op: OpXDel, name: "xdel", level: collectionLevel, class: classWrite, least: 2, most: unbounded, key: streamKey, frees: true, run: (*Machine).xdel},
-		{op: OpXTrim, name: "xtrim", level: collectionLevel, class: classWrite, flags: trims, least: 2, most: 2, key: streamKey, frees: true, run: (*Machine).xtrim},
-		{op: OpXLen, name: "xlen", level: collectionLevel, class: classRead, least: 1, most: 1, key: streamKey, run: (*Machine).xlen},
+		{op: OpXAdd, name: "xadd", level: collectionLevel, class: classWrite, flags: trims | FlagLook, least: 5, most: unbounded, key: streamKey,
+			edits: firstKey, growth: addsArguments, undo: undoEnds, run: (*Machine).xadd},
+		{op: OpXDel, name: "xdel", level: collectionLevel, class: classWrite, least: 2, most: unbounded, key: streamKey, frees: true,
+			edits: firstKey, growth: addsNothing, undo: undoXDel, traits: neverRefused, run: (*Machine).xdel},
+		{op: OpXTrim, name: "xtrim", level: collectionLevel, class: classWrite, flags: trims, least: 2, most: 2, key: streamKey, frees: true,
+			edits: firstKey, growth: addsNothing, undo: undoEnds, traits: neverRefused, run: (*Machine).xtrim},
+		{op: OpXLen, name: "xlen", level: collectionLevel, class: classRead, least: 1, most: 1, key: streamKey,
+			traits: neverRefused | countsElements, run: (*Machine).xlen},
 		{op: OpXRange, name: "xrange", level: collectionLevel, class: classRead, flags: FlagReverse, least: 3, most: 3, key: streamKey, run: (*Machine).xrange},
-		{op: OpXRead, name: "xread", level: collectionLevel, class: classRead, least: 2, most: unbounded, step: 2, flags: FlagLastEntry, needs: flagNeeds(FlagLastEntry, 5), run: (*Machine).xread},
+		{op: OpXRead, name: "xread", level: collectionLevel, class: classRead, least: 2, most: unbounded, step: 2, flags: FlagLastEntry, needs: flagNeeds(FlagLastEntry, 5),
+			wait: waitForEntries, run: (*Machine).xread},
 	})
 }
 

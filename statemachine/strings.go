@@ -12,18 +12,30 @@ import (
 func init() {
 	const ttl = FlagKeepTTL | FlagIn | FlagAt
 	register([]operation{
-		{op: OpSet, name: "set", level: 1, class: classWrite, flags: ttl | FlagNX | FlagXX | FlagGet | FlagEq, least: 2, most: 3, strings: setReads, run: (*Machine).set},
-		{op: OpSetV, name: "setv", level: 1, class: classWrite, flags: ttl, least: 2, most: 2, run: (*Machine).setVersion},
-		{op: OpAppend, name: "append", level: 1, class: classWrite, least: 2, most: 2, strings: firstKey, run: (*Machine).append},
-		{op: OpMSet, name: "mset", level: 1, class: classWrite, least: 2, most: unbounded, step: 2, run: (*Machine).mset},
-		{op: OpMSetNX, name: "msetnx", level: 1, class: classWrite, least: 2, most: unbounded, step: 2, run: (*Machine).mset},
-		{op: OpIncrBy, name: "incrby", level: 1, class: classWrite, least: 1, most: 1, strings: firstKey, run: (*Machine).incr},
-		{op: OpIncrByFloat, name: "incrbyfloat", level: 1, class: classWrite, least: 2, most: 2, strings: firstKey, run: (*Machine).incrFloat},
-		{op: OpGetDel, name: "getdel", level: 1, class: classWrite, least: 1, most: 1, strings: firstKey, frees: true, run: (*Machine).getDel},
-		{op: OpGetEx, name: "getex", level: 1, class: classWrite, flags: FlagIn | FlagAt | FlagPersist, least: 1, most: 1, strings: firstKey, run: (*Machine).getEx},
-		{op: OpSetRange, name: "setrange", level: 1, class: classWrite, least: 2, most: 2, strings: firstKey, run: (*Machine).setRange},
-		{op: OpDelIfEq, name: "delifeq", level: 1, class: classWrite, least: 2, most: 2, strings: firstKey, frees: true, run: (*Machine).delIfEqual},
-		{op: OpGet, name: "get", level: 1, class: classRead, least: 1, most: 1, key: stringKey, run: (*Machine).get},
+		{op: OpSet, name: "set", level: 1, class: classWrite, flags: ttl | FlagNX | FlagXX | FlagGet | FlagEq, least: 2, most: 3, strings: setReads,
+			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*Machine).set},
+		{op: OpSetV, name: "setv", level: 1, class: classWrite, flags: ttl, least: 2, most: 2,
+			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*Machine).setVersion},
+		{op: OpAppend, name: "append", level: 1, class: classWrite, least: 2, most: 2, strings: firstKey,
+			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*Machine).append},
+		{op: OpMSet, name: "mset", level: 1, class: classWrite, least: 2, most: unbounded, step: 2,
+			edits: noKeys, growth: addsArguments, undo: undoKeyPairs, run: (*Machine).mset},
+		{op: OpMSetNX, name: "msetnx", level: 1, class: classWrite, least: 2, most: unbounded, step: 2,
+			edits: noKeys, growth: addsArguments, undo: undoKeyPairs, run: (*Machine).msetNX},
+		{op: OpIncrBy, name: "incrby", level: 1, class: classWrite, least: 1, most: 1, strings: firstKey,
+			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*Machine).incr},
+		{op: OpIncrByFloat, name: "incrbyfloat", level: 1, class: classWrite, least: 2, most: 2, strings: firstKey,
+			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*Machine).incrFloat},
+		{op: OpGetDel, name: "getdel", level: 1, class: classWrite, least: 1, most: 1, strings: firstKey, frees: true,
+			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*Machine).getDel},
+		{op: OpGetEx, name: "getex", level: 1, class: classWrite, flags: FlagIn | FlagAt | FlagPersist, least: 1, most: 1, strings: firstKey,
+			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*Machine).getEx},
+		{op: OpSetRange, name: "setrange", level: 1, class: classWrite, least: 2, most: 2, strings: firstKey,
+			edits: firstKey, growth: adds(rangeGrowth), undo: undoArguments, run: (*Machine).setRange},
+		{op: OpDelIfEq, name: "delifeq", level: 1, class: classWrite, least: 2, most: 2, strings: firstKey, frees: true,
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: neverRefused, run: (*Machine).delIfEqual},
+		{op: OpGet, name: "get", level: 1, class: classRead, least: 1, most: 1, key: stringKey,
+			traits: prefetchValue, run: (*Machine).get},
 		{op: OpGetV, name: "getv", level: 1, class: classRead, least: 1, most: 1, key: stringKey, run: (*Machine).getVersion},
 		{op: OpMGet, name: "mget", level: 1, class: classRead, least: 1, most: unbounded, run: (*Machine).mget},
 		{op: OpStrlen, name: "strlen", level: 1, class: classRead, least: 1, most: 1, key: stringKey, run: (*Machine).strlen},
@@ -115,25 +127,40 @@ func (m *Machine) setVersion(c *Command, _ *item, dst []byte) []byte {
 }
 
 func (m *Machine) mset(c *Command, _ *item, dst []byte) []byte {
-	for i := 0; i < len(c.Args); i += 2 {
-		if dst, bad := m.tooLarge(c.Args[i], len(c.Args[i+1]), dst); bad {
-			return dst
-		}
+	if dst, bad := m.pairsTooLarge(c.Args, dst); bad {
+		return dst
 	}
-	if c.Op == OpMSetNX {
-		for i := 0; i < len(c.Args); i += 2 {
-			if _, live := m.st.find(c.Args[i]); live {
-				return appendInt(dst, 0)
-			}
-		}
-	}
-	for i := 0; i < len(c.Args); i += 2 {
-		m.st.borrow(m.st.current(c.Args[i]), c.Args[i], c.Args[i+1], 0, "set")
-	}
-	if c.Op == OpMSetNX {
-		return appendInt(dst, 1)
-	}
+	m.setPairs(c.Args)
 	return appendOK(dst)
+}
+
+func (m *Machine) msetNX(c *Command, _ *item, dst []byte) []byte {
+	if dst, bad := m.pairsTooLarge(c.Args, dst); bad {
+		return dst
+	}
+	for i := 0; i < len(c.Args); i += 2 {
+		if _, live := m.st.find(c.Args[i]); live {
+			return appendInt(dst, 0)
+		}
+	}
+	m.setPairs(c.Args)
+	return appendInt(dst, 1)
+}
+
+// pairsTooLarge is tooLarge for key-value pairs.
+func (m *Machine) pairsTooLarge(pairs [][]byte, dst []byte) ([]byte, bool) {
+	for i := 0; i < len(pairs); i += 2 {
+		if dst, bad := m.tooLarge(pairs[i], len(pairs[i+1]), dst); bad {
+			return dst, true
+		}
+	}
+	return dst, false
+}
+
+func (m *Machine) setPairs(pairs [][]byte) {
+	for i := 0; i < len(pairs); i += 2 {
+		m.st.borrow(m.st.current(pairs[i]), pairs[i], pairs[i+1], 0, "set")
+	}
 }
 
 // append costs what is added, and now and then a copy into a larger array. A

@@ -1,7 +1,6 @@
 package statemachine
 
 import (
-	"math"
 	"slices"
 
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
@@ -20,6 +19,51 @@ const (
 	undoNodeBytes = 4 << 10 // copied to change one element of a large collection
 	undoEditBytes = 40      // to record a field that changes in place
 )
+
+// undoRule is the undo column of a write: the memory that makes it revocable.
+type undoRule struct {
+	free     bool // the rollback needs less than the write frees, so it is never refused
+	keyPairs bool // it writes a key per pair of arguments
+	renames  bool // names refer to other values afterwards
+
+	// positions returns at how many positions it may change an edited collection, apart from the ends of a list or stream.
+	positions   func(*Command, *item) int64
+	innerChunks bool      // it removes entries from the middle of a stream
+	movesField  bool      // it adds a field that admission does not count
+	deferral    *deferral // nil unless it can be deferred
+}
+
+// The rules of writes that edit no key.
+var (
+	undoKey      = &undoRule{}
+	undoKeyPairs = &undoRule{keyPairs: true}
+	undoRename   = &undoRule{renames: true}
+	undoFree     = &undoRule{free: true}
+)
+
+// The rules of writes that edit keys.
+var (
+	undoArguments = undoAt(perArgument)
+	undoPairs     = undoAt(func(c *Command, _ *item) int64 { return int64(len(c.Args) / 2) })
+	undoEnds      = undoAt(func(*Command, *item) int64 { return 0 })
+	undoPop       = undoAt(func(c *Command, it *item) int64 { return unlessAll(c.Num, it) })
+	undoSMove     = &undoRule{positions: perArgument, movesField: true}
+	undoLRem      = &undoRule{positions: removedEqual, deferral: &deferral{count: countLRem, elements: true}}
+	undoXDel      = &undoRule{positions: perArgument, innerChunks: true, deferral: &deferral{count: countXDel, elements: true, named: true}}
+	undoXAck      = &undoRule{positions: perArgument, deferral: &deferral{count: countXAck, named: true}}
+)
+
+func undoAt(positions func(*Command, *item) int64) *undoRule { return &undoRule{positions: positions} }
+
+// undoDeliveries returns the rule of a write that changes at most so many existing pending entries of a stream.
+func undoDeliveries(changed func(*Command, *stream.Stream) int64) *undoRule {
+	return undoAt(func(c *Command, it *item) int64 {
+		if it.kind() != collection.KindStream {
+			return perArgument(c, it)
+		}
+		return changed(c, it.stream())
+	})
+}
 
 // undoCost is the memory that the running transaction or script needs in order to be revocable.
 type undoCost struct {
@@ -52,15 +96,15 @@ func (m *Machine) admitUndo(c *Command) bool {
 			keys += ks.tree.Len() // a deleted key costs an overlay little more than its command does
 		}
 	}
-	switch {
-	case c.Op == OpDel || c.Op == OpFlush:
+	switch o := c.Op.info(); {
+	case o.undo.free:
 		return true
-	case c.Op == OpMSet || c.Op == OpMSetNX:
+	case o.undo.keyPairs:
 		keys += len(c.Args) / 2
-	case c.Op == OpRename || c.Op == OpMove || c.Op == OpSwapDB:
-		u.shared = nil // names refer to other values now
+	case o.undo.renames:
+		u.shared = nil
 	case m.admission.start > s.memory.Capacity/16: // or else even a copy of everything is small
-		for _, key := range c.editedKeys() {
+		for _, key := range o.edits(c) {
 			u.countCopies(s, c, key)
 		}
 	}
@@ -84,26 +128,9 @@ func (m *Machine) refuseUndo() string {
 	return m.refusal("ERR keeping the old values for a rollback needs more than the %d bytes that the memory budget leaves; change less at once", m.st.scratchLimit(u.size+u.freed))
 }
 
-// editedKeys returns the keys whose values a command changes in part.
-func (c *Command) editedKeys() [][]byte {
-	switch c.Op {
-	case OpZPop, OpLMPop:
-		return c.Args
-	case OpSMove, OpListMove:
-		return c.Args[:2]
-	case OpXReadGroup:
-		return c.Args[2 : len(c.Args)/2+1]
-	case OpAppend, OpSetRange, OpSetBit, OpBitField, OpPFAdd, OpPFMerge,
-		OpHSet, OpHDel, OpHIncrBy, OpHIncrByFloat, OpHExpire, OpHPersist, OpSAdd, OpSRem, OpSPop, OpZAdd, OpZRem, OpZRemRange,
-		OpPush, OpPop, OpLSet, OpLInsert, OpLRem, OpLTrim, OpXAdd, OpXDel, OpXTrim, OpXAck, OpXClaim, OpXAutoClaim, OpXGroupLeave:
-		return c.Args[:1]
-	}
-	return nil
-}
-
 // countCopies adds what a command may copy of one value. No part is copied twice.
 func (u *undoCost) countCopies(s *state, c *Command, key []byte) {
-	it := s.keys.get(key)
+	it, rule := s.keys.get(key), c.Op.info().undo
 	if it == nil && s.over != nil {
 		it = s.over.get(key)
 	}
@@ -112,7 +139,7 @@ func (u *undoCost) countCopies(s *state, c *Command, key []byte) {
 	}
 	if it.content().Fields() != nil {
 		if s.journal.open || s.inPlace != nil {
-			if c.Op == OpSMove {
+			if rule.movesField {
 				u.copied += undoEditBytes
 			}
 			return
@@ -126,8 +153,8 @@ func (u *undoCost) countCopies(s *state, c *Command, key []byte) {
 	}
 	copied := shared // the first change may split all of a string into pages
 	if shared > undoNodeBytes && it.kind() != collection.KindString {
-		copied = min(shared, max(c.scatteredChanges(it), least)*undoNodeBytes)
-		if x, ok := it.content().Large.(*stream.Stream); ok && c.Op != OpXDel { // no other command copies inner chunks
+		copied = min(shared, max(rule.positions(c, it), least)*undoNodeBytes)
+		if x, ok := it.content().Large.(*stream.Stream); ok && !rule.innerChunks {
 			copied = min(copied, undoNodeBytes+int64(x.Rows())*pendingFootprint)
 		}
 	}
@@ -151,53 +178,55 @@ func (it *item) copyableBytes() int64 {
 	return it.size()
 }
 
-// scatteredChanges returns at how many positions a command may change a collection, apart from the ends of a list or stream.
-func (c *Command) scatteredChanges(it *item) int64 {
-	var removed int64
-	switch {
-	case c.Op == OpPush, c.Op == OpPop, c.Op == OpLMPop, c.Op == OpListMove, c.Op == OpLTrim, c.Op == OpXAdd, c.Op == OpXTrim:
-		return 0
-	case c.Op == OpHSet, c.Op == OpZAdd:
-		return int64(len(c.Args) / 2)
-	case c.Op == OpLRem && it.kind() == collection.KindList && c.Num != 1 && c.Num != -1:
-		return countEqual(it.list(), c.Args[1], c.Num)
-	case it.kind() == collection.KindStream && (c.Op == OpXReadGroup || c.Op == OpXAutoClaim || c.Op == OpXGroupLeave):
-		return c.changedDeliveries(it.stream())
-	case c.Op == OpSPop, c.Op == OpZPop:
-		removed = c.Num
-	case c.Op == OpZRemRange && it.kind() == collection.KindZSet:
-		z := it.zset()
-		from, to, _ := c.zspan(&z, c.Args[1:])
-		removed = int64(to - from)
-	default:
-		return int64(len(c.Args) - 1)
-	}
+func perArgument(c *Command, _ *item) int64 { return int64(len(c.Args) - 1) }
+
+// unlessAll returns the positions of a removal: none if it deletes the key.
+func unlessAll(removed int64, it *item) int64 {
 	if removed >= it.elements() {
-		return 0 // the key is deleted
+		return 0
 	}
 	return removed
 }
 
-// changedDeliveries bounds how many existing pending entries XREADGROUP, XAUTOCLAIM or XGROUP DELCONSUMER changes.
-func (c *Command) changedDeliveries(x *stream.Stream) int64 {
-	if c.Op == OpXAutoClaim {
-		return int64(min(c.Seq, uint64(x.Rows())))
+func removedEqual(c *Command, it *item) int64 {
+	if it.kind() != collection.KindList || c.Num == 1 || c.Num == -1 {
+		return 1
 	}
-	names, most := c.Args[1:], int64(math.MaxInt64)
-	if c.Op == OpXReadGroup {
-		if !slices.ContainsFunc(c.Args[len(c.Args)/2+1:], func(id []byte) bool { return string(id) != ">" }) {
-			return 0
-		}
-		if names = c.Args; c.Num > 0 {
-			most = c.Num
-		}
+	return countEqual(it.list(), c.Args[1], c.Num)
+}
+
+func removedRange(c *Command, it *item) int64 {
+	if it.kind() != collection.KindZSet {
+		return perArgument(c, it)
 	}
-	g, ok := x.Group(names[0])
+	z := it.zset()
+	from, to, _ := c.zspan(&z, c.Args[1:])
+	return unlessAll(int64(to-from), it)
+}
+
+func autoClaimed(c *Command, x *stream.Stream) int64 { return int64(min(c.Seq, uint64(x.Rows()))) }
+
+func consumerPending(c *Command, x *stream.Stream) int64 { return pendingOf(x, c.Args[1], c.Args[2]) }
+
+// reread bounds how many pending entries an XREADGROUP delivers again.
+func reread(c *Command, x *stream.Stream) int64 {
+	if !slices.ContainsFunc(c.Args[len(c.Args)/2+1:], func(id []byte) bool { return string(id) != ">" }) {
+		return 0
+	}
+	n := pendingOf(x, c.Args[0], c.Args[1])
+	if c.Num > 0 {
+		return min(n, c.Num)
+	}
+	return n
+}
+
+func pendingOf(x *stream.Stream, group, name []byte) int64 {
+	g, ok := x.Group(group)
 	if !ok {
 		return 0
 	}
-	consumer, _ := x.Consumer(&g, names[1])
-	return min(int64(consumer.Pending), most)
+	consumer, _ := x.Consumer(&g, name)
+	return int64(consumer.Pending)
 }
 
 // countEqual returns how many elements LREM with this count removes.
@@ -221,10 +250,7 @@ func countEqual(l collection.List, element []byte, count int64) (n int64) {
 func (m *Machine) revocable(commands [][]byte) int {
 	n := len(commands)
 	for c := &m.nested; n > 0 && c.Decode(commands[n-1]) == nil && m.since(c) <= m.st.level; n-- {
-		switch c.Op {
-		case OpDel, OpDelV, OpDelIfEq, OpFlush, OpExpire, OpHDel, OpSRem, OpZRem, OpZRemRange, OpLRem, OpLTrim, OpXDel, OpXTrim, OpXAck,
-			OpXGroupLeave, OpXGroupDestroy, OpExists, OpDBSize, OpHLen, OpSCard, OpZCard, OpLLen, OpXLen:
-		default:
+		if !c.Op.info().has(neverRefused) {
 			return n
 		}
 	}

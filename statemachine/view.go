@@ -277,7 +277,7 @@ func (v *View) Do(c *Command, dst []byte) []byte {
 			}
 		}
 		// As in Redis, a script that has written is not stopped halfway.
-		v.m.admission.admitted = v.m.admission.admitted || c.Op != OpScriptLoad && c.Op != OpPublish && c.Op != OpShardPublish && ResultKind(dst[from]) != ResultError
+		v.m.admission.admitted = v.m.admission.admitted || !i.has(keyless) && ResultKind(dst[from]) != ResultError
 		v.changed = v.changed || was
 	}
 	s := v.m.st
@@ -285,8 +285,7 @@ func (v *View) Do(c *Command, dst []byte) []byte {
 	if most := s.budget().scriptBytes; s.work > most {
 		v.m.refusal("ERR the commands of the script process more than %d bytes (script-bytes)", most)
 	}
-	// A script that does not fit into the cache still runs.
-	if spare := c.Op == OpScriptLoad && c.Flags&FlagSpare != 0; v.m.refused != "" && !spare {
+	if v.m.refused != "" && c.Flags&i.optional == 0 {
 		v.fault = v.m.refused + "; the script did nothing"
 	}
 	return dst

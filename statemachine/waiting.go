@@ -10,8 +10,6 @@ import (
 
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
-	"github.com/raftkv/raftkv/statemachine/internal/collection"
-	"github.com/raftkv/raftkv/statemachine/internal/stream"
 )
 
 // Who asks for an element that isn't there yet (BLPOP and its like) waits in the state:
@@ -194,11 +192,8 @@ func (w *wait) positions() (list []queued) {
 	seen := make(map[string]bool)
 	for i, name := range keys {
 		q := queued{dbKey{c.DB, string(name)}, c.Op.String(), w.since, w}
-		switch c.Op {
-		case OpXRead:
-			q.line += " " + string(c.Args[len(keys)+i])
-		case OpXReadGroup:
-			q.line += " " + string(c.Args[0])
+		if line := c.Op.info().wait.line; line != nil {
+			q.line += " " + string(line(&c, i))
 		}
 		if !seen[q.key.name] {
 			seen[q.key.name] = true
@@ -243,8 +238,10 @@ func (m *Machine) wait(c *Command, _ *item, dst []byte) []byte {
 		}
 		return dst
 	}
-	m.bind(&inner)
 	s := m.st
+	if bind := inner.Op.info().wait.bind; bind != nil {
+		bind(s, &inner)
+	}
 	w := &wait{string(c.Args[0]), uint64(s.applied.Index), AppendCommand(nil, inner)}
 	if s.waits == nil {
 		s.waits = newWaits()
@@ -362,14 +359,16 @@ func (m *Machine) serveKey(key dbKey) {
 // attempt runs a command that waits, for one key alone.
 func (m *Machine) attempt(w *wait, key string, it *item, live bool) (result []byte) {
 	var c Command
-	switch {
-	case c.Decode(w.command) != nil:
-	case live && it.kind() == c.awaits():
-		c = c.about([]byte(key))
+	if c.Decode(w.command) != nil {
+		return nil
+	}
+	switch rule := c.Op.info().wait; {
+	case live && it.kind() == rule.kind:
+		c.Args = rule.narrow(&c, []byte(key))
 		m.steps = 0
 		return m.dispatch(&c, nil)
-	case c.Op == OpXReadGroup:
-		return appendError(nil, "UNBLOCKED the stream key no longer exists") // and its group with it, for good
+	case rule.keyGone != "":
+		return appendError(nil, rule.keyGone)
 	}
 	return nil
 }
@@ -381,71 +380,4 @@ func (w *waits) first(key dbKey, line string) (found queued, ok bool) {
 		return false
 	})
 	return found, ok
-}
-
-// awaited are the keys for whose elements a command can wait; none if it can't. Such a command answers nil
-// while there is nothing for it.
-func (c *Command) awaited() [][]byte {
-	switch c.Op {
-	case OpLMPop, OpZPop:
-		return c.Args
-	case OpListMove:
-		return c.Args[:1]
-	case OpXRead:
-		return c.Args[:len(c.Args)/2]
-	case OpXReadGroup:
-		return c.Args[2 : 2+(len(c.Args)-2)/2]
-	}
-	return nil
-}
-
-// awaits is the type of such a key: what else appears there serves nobody.
-func (c *Command) awaits() collection.Kind {
-	switch c.Op {
-	case OpZPop:
-		return collection.KindZSet
-	case OpXRead, OpXReadGroup:
-		return collection.KindStream
-	}
-	return collection.KindList
-}
-
-// about is the command for one of its keys alone.
-func (c Command) about(key []byte) Command {
-	keys := c.awaited()
-	switch c.Op {
-	case OpLMPop, OpZPop:
-		c.Args = [][]byte{key}
-	case OpXRead, OpXReadGroup:
-		before := len(c.Args) - 2*len(keys)
-		for i, k := range keys {
-			if string(k) == string(key) {
-				c.Args = append(c.Args[:before:before], key, c.Args[before+len(keys)+i])
-				break
-			}
-		}
-	}
-	return c
-}
-
-// bind makes an ID of what means the newest entry: it is that of the moment at which the wait begins.
-func (m *Machine) bind(c *Command) {
-	if c.Op != OpXRead {
-		return
-	}
-	defer m.st.use(m.st.use(c.DB))
-	keys := c.awaited()
-	for i, id := range c.Args[len(keys):] {
-		lastEntry := string(id) == "+" && c.Flags&FlagLastEntry != 0
-		if string(id) != "$" && !lastEntry {
-			continue
-		}
-		last := stream.ID{}
-		if it, live := m.st.find(keys[i]); live && it.kind() == collection.KindStream {
-			if last = it.stream().Last; lastEntry {
-				last = beforeLastEntry(it.stream())
-			}
-		}
-		c.Args[len(keys)+i] = []byte(last.String())
-	}
 }

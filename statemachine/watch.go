@@ -26,7 +26,8 @@ import (
 
 func init() {
 	register([]operation{
-		{op: OpWatch, name: "watch", level: 1, class: classRead, least: 1, most: unbounded, run: (*Machine).watch},
+		{op: OpWatch, name: "watch", level: 1, class: classRead, least: 1, most: unbounded,
+			traits: noTouch, run: (*Machine).watch},
 	})
 }
 

@@ -29,11 +29,11 @@ var collectionMutants = []mutant{
 	{"time takes a stream and tells nobody", "a snapshot leaves nothing to be done", "statemachine/machine.go", []edit{
 		{"		m.serve() // the time that passed may have taken a stream away\n", ""},
 	}, []string{"statemachine TestAStreamThatExpiresEndsWaitsByTheSameEntry"}},
-	{"XREAD waits for what comes behind the last push", "$ is the end at the moment at which the wait begins", "statemachine/waiting.go", []edit{
+	{"XREAD waits for what comes behind the last push", "$ is the end at the moment at which the wait begins", "statemachine/waitrules.go", []edit{
 		{"		c.Args[len(keys)+i] = []byte(last.String())\n", "		_ = last\n"},
 	}, []string{replicas}},
-	{"a sorted set serves who waits for a list", "what else appears under a key serves nobody", "statemachine/waiting.go", []edit{
-		{"	case OpZPop:\n		return collection.KindZSet\n", ""},
+	{"a sorted set serves who waits for a list", "what else appears under a key serves nobody", "statemachine/waitrules.go", []edit{
+		{"kind: kind,", "kind: collection.KindList,"},
 	}, []string{replicas}},
 	{"an older snapshot ends a wait", "a snapshot ends the waits that it covers", "server/resp/waits.go", []edit{
 		{"x.began != 0 && x.began <= to", "true"},

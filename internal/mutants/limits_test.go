@@ -6,7 +6,7 @@ var limitMutants = []mutant{
 		{"s.rollback()\n		return", "s.commit()\n		return"},
 	}, []string{"statemachine TestRefusedTransactionLeavesNoTrace"}},
 	{"a script survives a refusal", "a limit never splits a transaction or script", "statemachine/view.go", []edit{
-		{"v.m.refused != \"\" && !spare", "v.m.refused != \"\" && spare"},
+		{"v.m.refused != \"\" && c.Flags&i.optional == 0", "v.m.refused != \"\" && spare"},
 	}, []string{"statemachine TestLimitsNeverSplitTransactionsOrScripts"}},
 	{"old transactions roll back", "old entries keep their meaning", "statemachine/block.go", []edit{
 		{" && m.st.level >= rollbackLevel", ""},

@@ -2,8 +2,8 @@ package mutants
 
 // The memory budget, the replicated limit and eviction.
 var memoryMutants = []mutant{
-	{"growth is not estimated", "no entry allocates past the hard limit", "statemachine/footprint.go", []edit{
-		{"	return n + more\n", "	return n + 0*more\n"},
+	{"growth is not estimated", "no entry allocates past the hard limit", "statemachine/growth.go", []edit{
+		{" + more(s, c)", ""},
 	}, []string{"statemachine TestSmallCommandsCannotAllocatePastTheHardLimit"}},
 	{"each command of a transaction is checked", "a transaction is admitted as a whole", "statemachine/admission.go", []edit{
 		{"	a.admitted = a.admitted || grows\n", ""},
@@ -65,14 +65,14 @@ var memoryMutants = []mutant{
 	{"temporary memory is not checked", "no command exhausts the memory", "statemachine/scratch.go", []edit{
 		{"bytes > most", "bytes < 0"},
 	}, []string{"statemachine TestTemporaryMemoryIsBounded"}},
-	{"pending entries are free", "consumers that never acknowledge stop at the hard limit", "statemachine/admission.go", []edit{
-		{" && !c.addsPending()", ""},
+	{"pending entries are free", "consumers that never acknowledge stop at the hard limit", "statemachine/growth.go", []edit{
+		{"return checkHardLimit", "return checkNothing"},
 	}, []string{"statemachine TestSessionsAndPendingEntriesStopAtTheHardLimit"}},
 	{"sessions drop their newest result", "a retried pop gets its element", "statemachine/admission.go", []edit{
 		{", int64(newest)+resultOverhead", ""},
 	}, []string{"statemachine TestRetriedPopsKeepTheirResultsAboveTheHardLimit"}},
-	{"requeued elements are refused", "no job is lost at the limit", "statemachine/admission.go", []edit{
-		{"return c.Flags&FlagRequeue == 0", "return true"},
+	{"requeued elements are refused", "no job is lost at the limit", "statemachine/growth.go", []edit{
+		{"c.Flags&FlagRequeue != 0", "false"},
 	}, []string{"statemachine TestGrowingWritesAreRefusedAtTheLimit"}},
 	{"unconfirmed reads are free", "replies stay within their share", "node/memory.go", []edit{
 		{"held += set.bytes", "held += 0 * set.bytes"},

@@ -60,7 +60,7 @@ var stateMutants = []mutant{
 		{"	if int64(valueBytes) > l.ValueBytes {", "	if false {"},
 	}, []string{"statemachine TestCapsChangeNothing"}},
 	{"MSETNX writes what it may", "a command takes effect whole or not at all", "statemachine/strings.go", []edit{
-		{"			if _, live := m.st.find(c.Args[i]); live {\n				return appendInt(dst, 0)\n			}\n", "			_ = i\n"},
+		{"		if _, live := m.st.find(c.Args[i]); live {\n			return appendInt(dst, 0)\n		}\n", "		_ = i\n"},
 	}, []string{"statemachine TestMachineAgainstModel"}},
 	{"a value stays in the log's memory", "of an entry that a snapshot covers nothing is kept", "statemachine/internal/codec/bytes.go", []edit{
 		{"	v := make([]byte, len(value))\n	copy(v, value)\n	return v\n", "	return value\n"},

@@ -1,0 +1,82 @@
+package statemachine
+
+import (
+	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/stream"
+)
+
+// waitRule is the wait column of a command that can block. Such a command answers nil while there is nothing for it.
+type waitRule struct {
+	kind   collection.Kind // a key of another type serves nobody
+	keys   func(*Command) [][]byte
+	narrow func(c *Command, key []byte) [][]byte // the arguments for one of the keys alone
+
+	// Optional.
+	line    func(c *Command, key int) []byte // distinguishes waits that ask for different things, see queued.line
+	bind    func(*state, *Command)           // fixes arguments that depend on when the wait begins
+	keyGone string                           // the error that ends the wait when its key is deleted
+}
+
+var (
+	waitForSource = &waitRule{kind: collection.KindList, keys: firstKey, narrow: func(c *Command, _ []byte) [][]byte { return c.Args }}
+
+	waitForEntries = &waitRule{
+		kind: collection.KindStream, keys: readStreams, narrow: oneStream(readStreams), bind: bindLastID,
+		line: func(c *Command, key int) []byte { return c.Args[len(c.Args)/2+key] },
+	}
+
+	waitForGroup = &waitRule{
+		kind: collection.KindStream, keys: groupStreams, narrow: oneStream(groupStreams),
+		line:    func(c *Command, _ int) []byte { return c.Args[0] },
+		keyGone: "UNBLOCKED the stream key no longer exists",
+	}
+)
+
+func waitForAny(kind collection.Kind) *waitRule {
+	return &waitRule{kind: kind, keys: allKeys, narrow: func(_ *Command, key []byte) [][]byte { return [][]byte{key} }}
+}
+
+// awaited returns the keys that a command can block on, or nil.
+func (c *Command) awaited() [][]byte {
+	if rule := c.Op.info().wait; rule != nil {
+		return rule.keys(c)
+	}
+	return nil
+}
+
+func readStreams(c *Command) [][]byte { return c.Args[:len(c.Args)/2] }
+
+func groupStreams(c *Command) [][]byte { return c.Args[2 : len(c.Args)/2+1] }
+
+// oneStream returns waitRule.narrow for a command whose arguments end with keys and as many IDs.
+func oneStream(streams func(*Command) [][]byte) func(*Command, []byte) [][]byte {
+	return func(c *Command, key []byte) [][]byte {
+		keys := streams(c)
+		before := len(c.Args) - 2*len(keys)
+		for i, k := range keys {
+			if string(k) == string(key) {
+				return append(c.Args[:before:before], key, c.Args[before+len(keys)+i])
+			}
+		}
+		return c.Args
+	}
+}
+
+// bindLastID replaces $ and + in an XREAD with the IDs that they stand for now.
+func bindLastID(s *state, c *Command) {
+	defer s.use(s.use(c.DB))
+	keys := readStreams(c)
+	for i, id := range c.Args[len(keys):] {
+		lastEntry := string(id) == "+" && c.Flags&FlagLastEntry != 0
+		if string(id) != "$" && !lastEntry {
+			continue
+		}
+		last := stream.ID{}
+		if it, live := s.find(keys[i]); live && it.kind() == collection.KindStream {
+			if last = it.stream().Last; lastEntry {
+				last = beforeLastEntry(it.stream())
+			}
+		}
+		c.Args[len(keys)+i] = []byte(last.String())
+	}
+}
