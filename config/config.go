@@ -117,7 +117,8 @@ type Redis struct {
 	// leader, or answer MOVED with the leader's address, as Redis Cluster does.
 	Follower string `key:"follower" default:"forward" one:"forward moved"`
 	// Standalone makes this node report itself as a master without replicas or cluster support, even
-	// as a follower. Use it behind a load balancer, and for clients that refuse a replica or a cluster.
+	// as a follower. Set it on all nodes, unless clients run in cluster mode or read from Sentinel's replicas:
+	// some clients that are given one address refuse a replica, or switch to cluster rules.
 	Standalone bool `key:"standalone" default:"false"`
 	// OnUnavailable says what happens to a command that the cluster cannot complete in time. error: the client gets
 	// UNKNOWNOUTCOME, CLUSTERDOWN, TRYAGAIN or LOADING. close: its connection is closed, for workers that exit
@@ -133,8 +134,12 @@ type Sentinel struct {
 	// MasterName is the name that Sentinel clients ask for. The same on all nodes.
 	MasterName string `key:"master_name" default:"mymaster" is:"name"`
 	// Listen is an extra address on which this node is only a Sentinel, for clients that check its role. Keep its
-	// port at the same distance from that of redis.listen on all nodes. Empty: none; redis.listen answers SENTINEL too.
+	// port at the same distance from that of redis.listen on all nodes. It is closed while the node has no leader, so
+	// that clients ask another node. Empty: none.
 	Listen string `key:"listen" is:"listen"`
+	// OnClientPort makes redis.listen answer SENTINEL and publish Sentinel's events. Turn it off for clients that then
+	// take the node for a Sentinel, such as StackExchange.Redis with a user that may not run INFO.
+	OnClientPort bool `key:"on_client_port" default:"true"`
 	// Auth says who may use sentinel.listen: the users of the client port, or anyone (none), for clients that send
 	// their Sentinels no password. That port gives no access to keys.
 	Auth string `key:"auth" default:"users" one:"users none"`

@@ -93,8 +93,9 @@ redis:
   # of forward, moved.
   follower: forward
   # standalone makes this node report itself as a master without replicas or cluster support, even
-  # as a follower. Use it behind a load balancer, and for clients that refuse a replica or a
-  # cluster. Default false.
+  # as a follower. Set it on all nodes, unless clients run in cluster mode or read from Sentinel's
+  # replicas: some clients that are given one address refuse a replica, or switch to cluster rules.
+  # Default false.
   standalone: false
   # on_unavailable says what happens to a command that the cluster cannot complete in time. error:
   # the client gets UNKNOWNOUTCOME, CLUSTERDOWN, TRYAGAIN or LOADING. close: its connection is
@@ -110,9 +111,13 @@ sentinel:
   # master_name is the name that Sentinel clients ask for. The same on all nodes. Default mymaster.
   master_name: mymaster
   # listen is an extra address on which this node is only a Sentinel, for clients that check its
-  # role. Keep its port at the same distance from that of redis.listen on all nodes. Empty: none;
-  # redis.listen answers SENTINEL too.
+  # role. Keep its port at the same distance from that of redis.listen on all nodes. It is closed
+  # while the node has no leader, so that clients ask another node. Empty: none.
   listen: ""
+  # on_client_port makes redis.listen answer SENTINEL and publish Sentinel's events. Turn it off for
+  # clients that then take the node for a Sentinel, such as StackExchange.Redis with a user that may
+  # not run INFO. Default true.
+  on_client_port: true
   # auth says who may use sentinel.listen: the users of the client port, or anyone (none), for
   # clients that send their Sentinels no password. That port gives no access to keys. Default users.
   # One of users, none.

@@ -25,6 +25,7 @@ func (d *daemon) clientConfig() resp.Config {
 		KeyBytes: int(c.Limits.KeyBytes), ValueBytes: int(c.Limits.ValueBytes), CommandBytes: int(c.Limits.CommandBytes),
 		WriteTimeout: c.Redis.WriteTimeout, Access: d.access, Moved: c.Redis.Follower == "moved", Encrypted: d.clientTLS != nil, Stop: func() { d.fail(nil) }, Feed: d.feed, Events: c.Redis.NotifyKeyspaceEvents, Version: d.version, Log: d.log, LogLevel: d.control.level,
 		CloseUnavailable: c.Redis.OnUnavailable == "close", Presentation: d.presentation(), MasterName: c.Sentinel.MasterName,
+		NoSentinel: !c.Sentinel.OnClientPort,
 	}
 }
 
