@@ -42,6 +42,9 @@ const (
 	// A string of several chunks is hashed as one element, from a sum that it carries
 	// and that does not depend on its key. RENAME, COPY and DEL then don't read it.
 	longStringLevel = 5
+
+	// LuaServerLevel allows function libraries whose top-level code needs Valkey's table server or version 7.4.
+	LuaServerLevel = 6
 )
 
 func init() {

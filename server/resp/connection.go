@@ -6,10 +6,11 @@ import (
 
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/access"
+	"github.com/raftkv/raftkv/server/script"
 )
 
-// redisVersion is the version of Redis whose texts and forms are followed.
-const redisVersion = "7.0.15"
+// redisVersion is the version that clients are told. They enable commands by it, and from 8 on expect JSON and search.
+const redisVersion = script.RedisVersion
 
 func init() { register(connectionCommands) }
 

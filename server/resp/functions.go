@@ -68,6 +68,9 @@ func (r *request) loadLibraries(sources [][]byte) string {
 		if err != nil {
 			return err.Error()
 		}
+		if r.srv.belowLevel(statemachine.LuaServerLevel) && !lib.LoadsOnRedis70() {
+			return "ERR the top-level code of library '" + lib.Name + "' uses the table server or depends on the Redis version, so older nodes cannot load it; upgrade all nodes"
+		}
 		names := make([]string, len(lib.Functions))
 		for i, f := range lib.Functions {
 			names[i] = f.Name

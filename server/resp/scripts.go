@@ -194,7 +194,7 @@ func (h *host) eval(c *statemachine.Command) []byte {
 	}
 	args := c.Args[2:]
 	v := h.s.engine.Run(x, script.Run{
-		Keys: args[:c.Num], Args: args[c.Num:], Seed: uint64(h.view.Time()),
+		Keys: args[:c.Num], Args: args[c.Num:], Seed: uint64(h.view.Time()), Clock: processTime,
 		Limits: script.Limits{Steps: int(h.view.Steps()), Memory: h.s.srv.cfg.ScriptBytes, Reply: h.s.srv.cfg.ScriptBytes},
 		Stop:   func() bool { return !h.view.InPlace() && h.stop() || h.s.killed.Load() }, // stop also serves reads
 	}, h)
@@ -421,3 +421,8 @@ func valueOf(r statemachine.Result) wire.Value {
 	}
 	return wire.Value{Kind: wire.KindNull}
 }
+
+var processStart = time.Now()
+
+// processTime is the clock of Lua's os.clock. Only the leader reads it: the log holds a script's effects.
+func processTime() time.Duration { return time.Since(processStart) }

@@ -88,10 +88,10 @@ func TestRepliesAreRedisReplies(t *testing.T) {
 			"-NOPROTO unsupported protocol version\n-ERR Protocol version is not an integer or out of range\n-WRONGPASS invalid username-password pair or user is disabled.\n" +
 				"-ERR Syntax error in HELLO option 'foo'\n-ERR Syntax error in HELLO option 'setname'\n-ERR Client names cannot contain spaces, newlines or special characters.\n" +
 				"-ERR Syntax error in HELLO option 'auth'"},
-		{"hello", "hello 2 setname bob\nclient getname\nhello 2 auth default x setname al", "*14\n$6\nserver\n$5\nredis\n$7\nversion\n$6\n7.0.15\n$5\nproto\n:2\n$2\nid\n:1\n$4\nmode\n$10\nstandalone\n$4\nrole\n$6\nmaster\n$7\nmodules\n*0\n" +
-			"$3\nbob\n*14\n$6\nserver\n$5\nredis\n$7\nversion\n$6\n7.0.15\n$5\nproto\n:2\n$2\nid\n:1\n$4\nmode\n$10\nstandalone\n$4\nrole\n$6\nmaster\n$7\nmodules\n*0"},
+		{"hello", "hello 2 setname bob\nclient getname\nhello 2 auth default x setname al", "*14\n$6\nserver\n$5\nredis\n$7\nversion\n$5\n7.4.7\n$5\nproto\n:2\n$2\nid\n:1\n$4\nmode\n$10\nstandalone\n$4\nrole\n$6\nmaster\n$7\nmodules\n*0\n" +
+			"$3\nbob\n*14\n$6\nserver\n$5\nredis\n$7\nversion\n$5\n7.4.7\n$5\nproto\n:2\n$2\nid\n:1\n$4\nmode\n$10\nstandalone\n$4\nrole\n$6\nmaster\n$7\nmodules\n*0"},
 		{"version 3", "get nokey\nhello 3\nget nokey\nset a 1\nmget a x\nset a b xx get\nset q b xx get\nconfig get save\nclient getname\nreset\nget nokey",
-			"$-1\n%7\n$6\nserver\n$5\nredis\n$7\nversion\n$6\n7.0.15\n$5\nproto\n:3\n$2\nid\n:1\n$4\nmode\n$10\nstandalone\n$4\nrole\n$6\nmaster\n$7\nmodules\n*0\n" +
+			"$-1\n%7\n$6\nserver\n$5\nredis\n$7\nversion\n$5\n7.4.7\n$5\nproto\n:3\n$2\nid\n:1\n$4\nmode\n$10\nstandalone\n$4\nrole\n$6\nmaster\n$7\nmodules\n*0\n" +
 				"_\n+OK\n*2\n$1\n1\n_\n$1\n1\n_\n%1\n$4\nsave\n$0\n\n_\n+RESET\n$-1"},
 		{"client", "client foo\nclient\nclient getname x\nclient id\nclient setname \"a b\"\nclient setname \"\"\nclient getname\nclient setname abc\nclient getname",
 			"-ERR unknown subcommand 'foo'. Try CLIENT HELP.\n-ERR wrong number of arguments for 'client' command\n-ERR wrong number of arguments for 'client|getname' command\n:1\n" +
@@ -122,7 +122,7 @@ func TestRepliesAreRedisReplies(t *testing.T) {
 			"*2\n$1\n0\n*3\n$1\na\n$2\nab\n$1\nb\n*2\n$1\n0\n*0\n*2\n$1\n0\n*2\n$1\na\n$1\nb"},
 		{"scan with a cursor of nobody", "scan 12345", "-ERR invalid cursor: it is too old, or its node can't be reached; start again with 0"},
 		{"command", "command foo\ncommand count x\ncommand docs nope\ncommand info nope\nhello 3\ncommand info nope", "-ERR unknown subcommand 'foo'. Try COMMAND HELP.\n-ERR wrong number of arguments for 'command|count' command\n*0\n*1\n*-1\n" +
-			"%7\n$6\nserver\n$5\nredis\n$7\nversion\n$6\n7.0.15\n$5\nproto\n:3\n$2\nid\n:1\n$4\nmode\n$10\nstandalone\n$4\nrole\n$6\nmaster\n$7\nmodules\n*0\n*1\n_"},
+			"%7\n$6\nserver\n$5\nredis\n$7\nversion\n$5\n7.4.7\n$5\nproto\n:3\n$2\nid\n:1\n$4\nmode\n$10\nstandalone\n$4\nrole\n$6\nmaster\n$7\nmodules\n*0\n*1\n_"},
 		{"command info", "command info get", "*1\n*10\n$3\nget\n:2\n*2\n+readonly\n+fast\n:1\n:1\n:1\n*3\n+@read\n+@string\n+@fast\n*0\n*1\n*6\n$5\nflags\n*2\n+RO\n+access\n$12\nbegin_search\n" +
 			"*4\n$4\ntype\n$5\nindex\n$4\nspec\n*2\n$5\nindex\n:1\n$9\nfind_keys\n*4\n$4\ntype\n$5\nrange\n$4\nspec\n*6\n$7\nlastkey\n:0\n$7\nkeystep\n:1\n$5\nlimit\n:0\n*0"},
 		{"readonly", "set a 1\nreadonly\nget a\nreadwrite\nget a", "+OK\n+OK\n$1\n1\n+OK\n$1\n1"},
@@ -183,7 +183,7 @@ func TestInfo(t *testing.T) {
 	m := resptest.NewMemory()
 	addr, _ := resptest.Start(t, m, resp.Config{Version: "1.2.3"})
 	all := talk(t, addr, "mset a 1 b 2\r\ninfo\r\n")
-	for _, line := range []string{"# Server", "redis_version:7.0.15", "raftkv_version:1.2.3", "redis_mode:standalone", "# Clients", "connected_clients:1", "# Memory",
+	for _, line := range []string{"# Server", "redis_version:7.4.7", "raftkv_version:1.2.3", "redis_mode:standalone", "# Clients", "connected_clients:1", "# Memory",
 		"# Persistence", "loading:0", "# Stats", "# Replication", "role:master", "# Raft", "raft_role:leader", "# Keyspace", "db0:keys=2,expires=0,avg_ttl=0"} {
 		if !strings.Contains(all, line+"\r\n") {
 			t.Errorf("no %q in %q", line, all)

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/script/lua"
@@ -41,6 +42,7 @@ type run struct {
 	calling bool // the host is at work
 	resp    int  // what setresp chose
 	json    jsonConfig
+	clock   func() time.Duration
 
 	register func(registration) // set while the top-level code of a library runs
 }
@@ -55,7 +57,7 @@ func (e *Engine) Run(s *Script, r Run, h Host) (reply resp.Value) {
 	if state == nil {
 		state = newState()
 	}
-	now := &run{host: h, resp: 2, json: jsonDefaults}
+	now := &run{host: h, resp: 2, json: jsonDefaults, clock: r.Clock}
 	state.Host = now
 	defer func() {
 		switch p := recover().(type) {
@@ -184,13 +186,24 @@ var libraries = func() map[string]lua.Value {
 	all := lua.Libraries()
 	s := lua.NewState()
 	all["pcall"] = lua.Of(s.Native(protectedCall))
-	all["redis"] = redisLibrary(s)
+	redis := redisFields(s)
+	all["redis"], all["server"] = sharedTable(s, redis), sharedTable(s, serverFields(redis))
+	all["os"] = lua.Of(s.Library(map[string]lua.Native{"clock": osClock}))
 	all["bit"] = lua.Of(s.Library(bitLibrary))
 	all["struct"] = lua.Of(s.Library(structLibrary))
 	all["cmsgpack"] = msgpackLibrary(s)
 	all["cjson"] = jsonLibrary(s)
 	return all
 }()
+
+// osClock is os.clock: seconds, in steps of a microsecond.
+func osClock(t *lua.Thread, _ []lua.Value) []lua.Value {
+	var now time.Duration
+	if clock := t.Host.(*run).clock; clock != nil {
+		now = clock()
+	}
+	return t.One(lua.Number(float64(now.Microseconds()) / 1e6))
+}
 
 // unknownGlobal is the metatable of the global variables.
 var unknownGlobal = func() *lua.Table {

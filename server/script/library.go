@@ -3,7 +3,9 @@ package script
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
@@ -35,7 +37,18 @@ var validName = regexp.MustCompile(`^\w+$`)
 const errName = "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
 
 // CompileLibrary compiles a library and runs its top-level code. The text of its error is Redis's reply.
-func CompileLibrary(source []byte) (lib *Library, err error) {
+func CompileLibrary(source []byte) (*Library, error) { return compileLibrary(source, libraryGlobals) }
+
+// LoadsOnRedis70 reports whether the top-level code registers the same functions where there is no table server
+// and the version is 7.0.15, as in the releases of raftkv before cluster version 6.
+func (l *Library) LoadsOnRedis70() bool {
+	old, err := compileLibrary([]byte(l.Source), libraryGlobals70)
+	return err == nil && slices.EqualFunc(l.Functions, old.Functions, func(a, b Function) bool {
+		return a.Name == b.Name && a.Script.flags == b.Script.flags
+	})
+}
+
+func compileLibrary(source []byte, globals *lua.Table) (lib *Library, err error) {
 	if len(source) > maxSource {
 		return nil, fmt.Errorf("ERR Error compiling function: library of %d bytes is above the limit of %d bytes", len(source), maxSource)
 	}
@@ -62,7 +75,7 @@ func CompileLibrary(source []byte) (lib *Library, err error) {
 	state.Begin(loadLimits, nil)
 	t := state.Main()
 	if e := t.Catch(func() {
-		loadLibrary(t, chunk, func(r registration) {
+		loadLibrary(t, chunk, globals, func(r registration) {
 			if seen[strings.ToLower(r.name)] {
 				throw(t, "ERR Function already exists in the library")
 			}
@@ -111,11 +124,11 @@ func readLibraryName(source string) (name, code string, err error) {
 	return name, source[len(line):], nil
 }
 
-// loadLibrary runs the top-level code of a library, which sees only libraryGlobals.
-func loadLibrary(t *lua.Thread, chunk *lua.Chunk, register func(registration)) {
+// loadLibrary runs the top-level code of a library, which sees only the globals visible.
+func loadLibrary(t *lua.Thread, chunk *lua.Chunk, visible *lua.Table, register func(registration)) {
 	r, globals := t.Host.(*run), t.Globals
 	defer func() { r.register, t.Globals = nil, globals }()
-	r.register, t.Globals = register, libraryGlobals
+	r.register, t.Globals = register, visible
 	t.Call(t.Load(chunk))
 }
 
@@ -123,7 +136,7 @@ func loadLibrary(t *lua.Thread, chunk *lua.Chunk, register func(registration)) {
 func keepCallbacks(state *lua.State, chunk *lua.Chunk) {
 	state.Begin(lua.Limits{Steps: 4 * loadLimits.Steps, Memory: 4 * loadLimits.Memory}, nil) // the table and Keep count too
 	callbacks := state.NewTable(0, 0)
-	loadLibrary(state.Main(), chunk, func(r registration) { callbacks.Set(state, state.String(r.name), r.callback) })
+	loadLibrary(state.Main(), chunk, libraryGlobals, func(r registration) { callbacks.Set(state, state.String(r.name), r.callback) })
 	state.Keep(lua.Of(callbacks))
 }
 
@@ -138,7 +151,9 @@ func callFunction(t *lua.Thread, s *Script, r Run) []lua.Value {
 // functionGlobals are those of scripts without KEYS and ARGV.
 var functionGlobals = sharedGlobals(libraries)
 
-var libraryGlobals = func() *lua.Table {
+// libraryGlobals are those of a library's top-level code. They have no clock and no random numbers, so that the code
+// does the same on every node. libraryGlobals70 are those of earlier releases.
+var libraryGlobals, libraryGlobals70 = func() (now, old *lua.Table) {
 	s := lua.NewState()
 	redis := map[string]lua.Value{
 		"register_function": lua.Of(s.Native(registerFunction)),
@@ -152,7 +167,10 @@ var libraryGlobals = func() *lua.Table {
 	for _, name := range strings.Fields("LOG_DEBUG LOG_VERBOSE LOG_NOTICE LOG_WARNING REDIS_VERSION REDIS_VERSION_NUM") {
 		redis[name] = libraries["redis"].Table().Get(s, lua.Constant(name))
 	}
-	return sharedGlobals(map[string]lua.Value{"redis": lua.Of(sharedGlobals(redis))})
+	redis70 := maps.Clone(redis)
+	redis70["REDIS_VERSION"], redis70["REDIS_VERSION_NUM"] = lua.Constant("7.0.15"), lua.Number(0x0007000f)
+	return sharedGlobals(map[string]lua.Value{"redis": lua.Of(sharedGlobals(redis)), "server": lua.Of(sharedGlobals(serverFields(redis)))}),
+		sharedGlobals(map[string]lua.Value{"redis": lua.Of(sharedGlobals(redis70))})
 }()
 
 func sharedGlobals(values map[string]lua.Value) *lua.Table {

@@ -8,25 +8,32 @@ import (
 	"github.com/raftkv/raftkv/server/script/lua"
 )
 
-// The version whose scripts run here.
-const (
-	redisVersion    = "7.0.15"
-	redisVersionNum = 0x0007000f
-)
+// RedisVersion is the version of Redis that raftkv reports, to scripts and to clients.
+const RedisVersion = "7.4.7"
 
-// redisLibrary is the table redis.
-func redisLibrary(s *lua.State) lua.Value {
-	t := s.NewTable(0, 0)
+const redisVersionNum = 0x00070407
+
+// redisFields returns the fields of the table redis.
+func redisFields(s *lua.State) map[string]lua.Value {
+	fields := map[string]lua.Value{"REDIS_VERSION": lua.Constant(RedisVersion)}
 	for _, name := range sortedKeys(redisFunctions) {
-		t.Set(s, lua.Constant(name), lua.Of(s.Native(redisFunctions[name])))
+		fields[name] = lua.Of(s.Native(redisFunctions[name]))
 	}
 	for name, n := range map[string]float64{
 		"REDIS_VERSION_NUM": redisVersionNum, "LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": 3,
 		"REPL_NONE": 0, "REPL_AOF": 1, "REPL_SLAVE": 2, "REPL_REPLICA": 2, "REPL_ALL": 3,
 	} {
-		t.Set(s, lua.Constant(name), lua.Number(n))
+		fields[name] = lua.Number(n)
 	}
-	t.Set(s, lua.Constant("REDIS_VERSION"), lua.Constant(redisVersion))
+	return fields
+}
+
+// sharedTable returns a read-only table that all states may use.
+func sharedTable(s *lua.State, fields map[string]lua.Value) lua.Value {
+	t := s.NewTable(0, 0)
+	for _, name := range sortedKeys(fields) {
+		t.Set(s, lua.Constant(name), fields[name])
+	}
 	t.Freeze(s)
 	t.Share(s)
 	return lua.Of(t)

@@ -1,4 +1,5 @@
-// Package script runs the Lua scripts of EVAL as Redis 7.0.15 does.
+// Package script runs the Lua scripts of EVAL as Redis 7.0.15 does, with the table server
+// and os.clock of later versions.
 //
 // It knows no node, no network and no clock: a script sees the store through its
 // Host alone, and nothing that it does outlives its run but what the Host made of
@@ -12,6 +13,7 @@ import (
 	"crypto/sha1"
 	"encoding/hex"
 	"sync"
+	"time"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/script/lua"
@@ -91,4 +93,6 @@ type Run struct {
 	Stop func() bool
 	// Seed is where math.random begins; 0 draws a seed.
 	Seed uint64
+	// Clock is the monotonic clock of os.clock. nil stands still at 0.
+	Clock func() time.Duration
 }
