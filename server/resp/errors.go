@@ -64,6 +64,7 @@ func prefixes() []prefix {
 		{"MOVED", surelyNot, "`redis.follower: moved`: ask the leader, at the address after the slot"},
 		{"NOQUORUM", surelyNot, "this node reaches too few voters (SENTINEL CKQUORUM)"},
 		{"NOGOODSLAVE", surelyNot, "no other voter can take over (SENTINEL FAILOVER)"},
+		{"IDONTKNOW", surelyNot, "this node reaches no leader; ask another (SENTINEL GET-MASTER-ADDR-BY-NAME)"},
 		{"NOAUTH", surelyNot, "AUTH first"},
 		{"WRONGPASS", surelyNot, "unknown or disabled user, or wrong password"},
 		{"NOPERM", surelyNot, "the user may not run this, or not with these keys or channels"},
