@@ -15,11 +15,11 @@ import (
 	"github.com/raftkv/raftkv/selftest"
 )
 
-// The released binary commits forwarded writes without tags, so their absence must not cause a retry. The workload
+// A binary of level 4 commits forwarded writes without tags, so their absence must not cause a retry. The workload
 // counts every token that it appends.
 func TestMixedClusterAppliesNothingTwice(t *testing.T) {
 	bothTiers(t)
-	released := testenv.Released(t)
+	released := testenv.Release(t, testenv.Level4Commit)
 	c := start(t, selftest.Options{Wrap: func(node int, argv []string) []string {
 		if node == 1 {
 			argv[0] = released

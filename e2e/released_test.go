@@ -11,29 +11,31 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/selftest"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
-// releasedData holds what one node of commit dac477c wrote: its data directory after kill -9, a backup, a directory
-// restored from that, and a dump.
+// Each folder of testdata holds what one node of that release wrote: its data directory, a backup, a directory
+// restored from that, a dump, and from ad1a160 on a log archive.
 // Keys of every type, a user and a script exist twice: named "snapshot" in the snapshot, and "log" only in the log.
-const releasedData = "testdata/dac477c/"
-
+// The log of ad1a160 also holds writes and a transaction that a full node refused, and evictions.
 func TestDataOfTheReleaseOpensWhole(t *testing.T) {
-	bothTiers(t)
-	for name, install := range map[string][]string{
-		"directory":          {"tar", "--no-same-owner", "-xzf", releasedData + "data.tar.gz", "-C"},
-		"restored directory": {"tar", "--no-same-owner", "-xzf", releasedData + "restored.tar.gz", "-C"},
-		"backup":             {binary, "restore", releasedData + "backup.rkvbackup", "--dir"},
-	} {
-		t.Run(name, func(t *testing.T) {
+	parallel(t)
+	for _, file := range strings.Fields(`dac477c/data.tar.gz dac477c/restored.tar.gz dac477c/backup.rkvbackup
+		ad1a160/data.tar.gz ad1a160/restored.tar.gz ad1a160/backup.rkvbackup ad1a160/archive`) {
+		t.Run(file, func(t *testing.T) {
+			path := filepath.Join("testdata", file)
 			c := prepare(t, selftest.Options{Voters: 1, YAML: patient})
 			n := c.Nodes[0]
 			if err := os.Mkdir(n.Data, 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if out, err := exec.Command(install[0], append(install[1:], n.Data)...).CombinedOutput(); err != nil {
+			install := exec.Command(binary, "restore", path, "--dir", n.Data)
+			if strings.HasSuffix(file, ".tar.gz") {
+				install = exec.Command("tar", "--no-same-owner", "-xzf", path, "-C", n.Data)
+			}
+			if out, err := install.CombinedOutput(); err != nil {
 				t.Fatalf("%v: %v\n%s", install, err, out)
 			}
 			startAll(t, c)
@@ -41,21 +43,21 @@ func TestDataOfTheReleaseOpensWhole(t *testing.T) {
 				s, err := n.Status(t.Context())
 				return s.Level == statemachine.New(statemachine.DefaultLimits()).MaxLevel(), err
 			})
-			wantReleasedData(t, n)
+			wantReleasedData(t, n, filepath.Dir(file))
 
 			do(t, n, "RAFT", "SNAPSHOT") // in the current format
 			n.Kill()
 			startAll(t, c)
-			wantReleasedData(t, n)
+			wantReleasedData(t, n, filepath.Dir(file))
 		})
 	}
 }
 
-func wantReleasedData(t *testing.T, n *selftest.Node) {
+func wantReleasedData(t *testing.T, n *selftest.Node, release string) {
 	t.Helper()
 	dump := filepath.Join(t.TempDir(), "dump.jsonl")
 	wantRaftkv(t, 0, []string{"dump", dump, "--endpoints", n.Client})
-	if out, err := exec.Command("diff", releasedData+"dump.jsonl", dump).CombinedOutput(); err != nil {
+	if out, err := exec.Command("diff", filepath.Join("testdata", release, "dump.jsonl"), dump).CombinedOutput(); err != nil {
 		t.Errorf("the dump differs from the release's: %v\n%.2000s", err, out)
 	}
 	for _, name := range strings.Fields("snapshot log") {
@@ -66,5 +68,43 @@ func wantReleasedData(t *testing.T, n *selftest.Node) {
 		if got := do(t, n, "EVALSHA", sha, "0"); got != name {
 			t.Errorf("script %s returned %q", name, got)
 		}
+		if release != testenv.Level4Commit {
+			if got := do(t, n, "FCALL", name, "0"); got != name {
+				t.Errorf("function %s returned %q", name, got)
+			}
+		}
+	}
+}
+
+// ad1a160 panics on this transaction, and again at each start.
+func TestDirectoryThatCrashesTheReleaseOpens(t *testing.T) {
+	parallel(t)
+	c := start(t, selftest.Options{Voters: 1, Bin: testenv.Release(t, "ad1a160"), YAML: patient + "memory: {budget: 128MiB}\n"})
+	settle(t, c)
+	n := c.Nodes[0]
+	for from := 1; from < 17_000; from += 500 {
+		do(t, n, "EVAL", "for i = ARGV[1], ARGV[1] + 499 do redis.call('XADD', 'events', i .. '-1', 'f', ARGV[2]) end", "0", fmt.Sprint(from), strings.Repeat("x", 1000))
+	}
+	removal := []string{"XDEL", "events"}
+	for i := 1; i < 15_000; i += 3 {
+		removal = append(removal, fmt.Sprint(i, "-1"))
+	}
+	conn, err := selftest.Dial(t.Context(), n.Client)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	for _, command := range [][]string{{"MULTI"}, removal, {"XACK", "events", "workers", "1-1"}, {"INCR", "done"}, {"EXEC"}} {
+		if _, _, err := conn.Do(attempt, command...); (err != nil) != (command[0] == "EXEC") {
+			t.Fatalf("%s: %v", command[0], err)
+		}
+	}
+	if code, err := n.Wait(deadline(t)); err != nil || code == 0 {
+		t.Fatalf("the release exited with status %d, %v", code, err)
+	}
+	c.Bin = binary
+	startAll(t, c)
+	if length, done := do(t, n, "XLEN", "events"), do(t, n, "GET", "done"); length != "12000" || done != "1" {
+		t.Errorf("%s entries, done = %q", length, done)
 	}
 }

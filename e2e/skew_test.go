@@ -55,7 +55,7 @@ func TestUpgradeRepairsTheTimeOfAReleasedCluster(t *testing.T) {
 	testenv.FullOnly(t)
 	testenv.NeedRoot(t)
 	parallel(t)
-	c := start(t, selftest.Options{YAML: calm + patient, Bin: testenv.Released(t)})
+	c := start(t, selftest.Options{YAML: calm + patient, Bin: testenv.Release(t, testenv.Level4Commit)})
 	n := follower(t, c)
 	jump(t, n, wallClock, yearSeconds)
 	leads(t, c, n)

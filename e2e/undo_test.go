@@ -112,7 +112,7 @@ func TestUndoAFlush(t *testing.T) {
 func TestLoadABackupFile(t *testing.T) {
 	bothTiers(t)
 	n := start(t, selftest.Options{Voters: 1}).Nodes[0]
-	at, file := "--endpoints="+n.Client, releasedData+"backup.rkvbackup"
+	at, file := "--endpoints="+n.Client, "testdata/dac477c/backup.rkvbackup"
 	whole, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -131,7 +131,7 @@ func TestLoadABackupFile(t *testing.T) {
 	}
 	dump := filepath.Join(t.TempDir(), "dump.jsonl")
 	succeed(t, "dump", dump, at)
-	if out, err := exec.Command("diff", releasedData+"dump.jsonl", dump).CombinedOutput(); err != nil {
+	if out, err := exec.Command("diff", "testdata/dac477c/dump.jsonl", dump).CombinedOutput(); err != nil {
 		t.Errorf("the dump differs from the release's: %v\n%.2000s", err, out)
 	}
 }

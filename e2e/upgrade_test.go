@@ -28,16 +28,20 @@ func leads(t *testing.T, c *selftest.Cluster, n *selftest.Node) {
 	})
 }
 
-// UP-01, UP-03, UP-04: nodes of the latest release are replaced one by one by this binary, which knows a
+// UP-01, UP-03, UP-04: nodes of a release are replaced one by one by this binary, which knows a
 // newer level, while clients work. The level is raised when the last one is there,
-// and not before. From then on the older binary refuses the data, and the newer one goes on with it.
+// and not before; until then a node can be rolled back. From then on the older binary refuses the data, and the newer one goes on with it.
 func TestRollingUpgrade(t *testing.T) {
-	bothTiers(t)
-	const older = testenv.ReleasedLevel
+	parallel(t)
+	t.Run(testenv.ReleasedCommit, func(t *testing.T) { rollingUpgrade(t, testenv.ReleasedCommit, testenv.ReleasedLevel) })
+	t.Run(testenv.Level4Commit, func(t *testing.T) { rollingUpgrade(t, testenv.Level4Commit, 4) })
+}
+
+func rollingUpgrade(t *testing.T, release string, older uint32) {
 	next := statemachine.New(statemachine.DefaultLimits()).MaxLevel()
 	upgraded := map[int]bool{}
 	c := start(t, selftest.Options{
-		Bin: testenv.Released(t), YAML: patient,
+		Bin: testenv.Release(t, release), YAML: patient,
 		Wrap: func(node int, argv []string) []string {
 			if upgraded[node] {
 				argv[0] = binary
@@ -59,14 +63,18 @@ func TestRollingUpgrade(t *testing.T) {
 	torment(t, c, func(w *selftest.Workload) {
 		levels(older)
 		do(t, c.Nodes[0], "HSET", "old-hash", "f", "v")
-		for i, n := range c.Nodes {
+		restart := func(i int, upgrade bool) {
+			n := c.Nodes[i]
 			n.Terminate()
 			if code, err := n.Wait(deadline(t)); err != nil || code != 0 {
 				t.Fatalf("%s ended with %d, %v", n.Name, code, err)
 			}
-			upgraded[i+1] = true
+			upgraded[i+1] = upgrade
 			startOne(t, c, n)
 			progress(t, w)
+		}
+		for i, n := range c.Nodes {
+			restart(i, true)
 			if i < len(c.Nodes)-1 {
 				// Were it up to the newer binaries, one that leads would raise it now.
 				leads(t, c, n)
@@ -79,10 +87,13 @@ func TestRollingUpgrade(t *testing.T) {
 					return now.UptimeSeconds > s.UptimeSeconds+1, err
 				})
 				levels(older)
-				if err := putInDatabase(t, n); err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {
+				if err := putInDatabase(t, n); older < statemachine.DatabaseLevel && !contains(err, "upgrade all nodes") {
 					t.Errorf("write to database 1 while old nodes run: %v", err)
 				}
 				for _, state := range newState {
+					if state.level <= older {
+						continue
+					}
 					until(t, state.write[0]+" to be refused while old nodes run", func() (bool, error) {
 						outcome, text := write(t, n, state.write...)
 						if outcome == selftest.OK {
@@ -91,6 +102,9 @@ func TestRollingUpgrade(t *testing.T) {
 						return strings.Contains(text, "upgrade all nodes"), errors.New(text)
 					})
 				}
+				do(t, n, "RAFT", "SNAPSHOT")
+				restart(i, false)
+				restart(i, true)
 			}
 		}
 		levels(next)
@@ -105,7 +119,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	n.Kill()
 	upgraded[1] = false
-	ends(t, n, 65, fmt.Sprintf("the data here is of level %d, this binary knows level %d: start the newer binary again", next, older))
+	ends(t, n, 65, "start the newer binary again")
 	upgraded[1] = true
 	startOne(t, c, n)
 	levels(next)
@@ -122,22 +136,23 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// newState lists the kinds of state that the release lacks, apart from databases.
+// newState lists the kinds of state that the releases lack, apart from databases.
 var newState = []struct {
+	level       uint32
 	write, read []string
 	want        string
 }{
-	{[]string{"PFADD", "hll", "a", "b"}, []string{"PFCOUNT", "hll"}, "2"},
+	{5, []string{"PFADD", "hll", "a", "b"}, []string{"PFCOUNT", "hll"}, "2"},
 	{
-		strings.Fields("HEXPIREAT old-hash 9000000000 FIELDS 1 f"),
+		5, strings.Fields("HEXPIREAT old-hash 9000000000 FIELDS 1 f"),
 		[]string{"EVAL", "return redis.call('HTTL', KEYS[1], 'FIELDS', 1, 'f')[1] > 0", "1", "old-hash"}, "1",
 	},
 	{
-		[]string{"FUNCTION", "LOAD", "REPLACE", "#!lua name=lib\nredis.register_function('seven', function() return 7 end)"},
+		5, []string{"FUNCTION", "LOAD", "REPLACE", "#!lua name=lib\nredis.register_function('seven', function() return 7 end)"},
 		[]string{"FCALL", "seven", "0"}, "7",
 	},
 	{
-		[]string{"RESTORE", "restored", "0", string((&rdb.Value{Kind: rdb.List, Elements: [][]byte{[]byte("x")}}).Payload()), "REPLACE"},
+		5, []string{"RESTORE", "restored", "0", string((&rdb.Value{Kind: rdb.List, Elements: [][]byte{[]byte("x")}}).Payload()), "REPLACE"},
 		[]string{"LINDEX", "restored", "0"}, "x",
 	},
 }

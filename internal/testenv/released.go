@@ -12,15 +12,24 @@ import (
 // ReleasedCommit is the latest release, and ReleasedLevel the highest level that it knows.
 // Upgrade tests start from it, and .ci/apidiff compares the API with it.
 const (
-	ReleasedCommit = "dac477c"
-	ReleasedLevel  = 4
+	ReleasedCommit = "ad1a160"
+	ReleasedLevel  = 5
 )
+
+// Level4Commit is the last release without tags on forwarded writes and without cluster time.
+const Level4Commit = "dac477c"
 
 var buildingReleased sync.Mutex
 
-// Released returns the path of the raftkv binary of ReleasedCommit. It builds the binary
-// from the git history once and keeps it in the user's cache directory.
+// Released returns the path of the raftkv binary of ReleasedCommit.
 func Released(t testing.TB) string {
+	t.Helper()
+	return Release(t, ReleasedCommit)
+}
+
+// Release returns the path of the raftkv binary of a commit. It builds the binary
+// from the git history once and keeps it in the user's cache directory.
+func Release(t testing.TB, commit string) string {
 	t.Helper()
 	buildingReleased.Lock()
 	defer buildingReleased.Unlock()
@@ -28,14 +37,14 @@ func Released(t testing.TB) string {
 	if err != nil {
 		Unavailable(t, err.Error())
 	}
-	bin := filepath.Join(cache, "raftkv-compat", "raftkv-"+ReleasedCommit)
+	bin := filepath.Join(cache, "raftkv-compat", "raftkv-"+commit)
 	if _, err := os.Stat(bin); err == nil {
 		return bin
 	}
 	Need(t, "git", "tar")
 	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
-	if err != nil || exec.Command("git", "cat-file", "-e", ReleasedCommit).Run() != nil {
-		Unavailable(t, "needs a clone with commit "+ReleasedCommit+": git fetch --unshallow")
+	if err != nil || exec.Command("git", "cat-file", "-e", commit).Run() != nil {
+		Unavailable(t, "needs a clone with commit "+commit+": git fetch --unshallow")
 	}
 	if err := os.MkdirAll(filepath.Dir(bin), 0o755); err != nil {
 		t.Fatal(err)
@@ -47,7 +56,7 @@ func Released(t testing.TB) string {
 	defer os.RemoveAll(src)
 	archive := filepath.Join(src, "src.tar")
 	for _, args := range [][]string{
-		{"git", "-C", string(bytes.TrimSpace(top)), "archive", "-o", archive, ReleasedCommit},
+		{"git", "-C", string(bytes.TrimSpace(top)), "archive", "-o", archive, commit},
 		{"tar", "-xf", archive, "-C", src},
 		{"go", "build", "-C", src, "-buildvcs=false", "-o", "raftkv", "./cmd/raftkv"},
 	} {
