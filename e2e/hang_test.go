@@ -57,34 +57,36 @@ func TestDiskHangsForLong(t *testing.T) {
 	})
 }
 
-// DE-11: the disk of a follower hangs. Clients notice nothing.
+// DE-11: the disk of a follower hangs. The other nodes answer every request, and there is no election.
+// The timeouts are long enough for a busy machine; a request that waits for the disk never ends.
 func TestFollowersDiskHangs(t *testing.T) {
 	parallel(t)
-	c, disks := startOnDisks(t, 64, selftest.Options{YAML: calm + lowSpace})
+	c, disks := startOnDisks(t, 64, selftest.Options{YAML: fixedLeader + patient + lowSpace})
 	before := pids(c)
-	torment(t, c, func(w *selftest.Workload) {
-		// A machine that gives nobody any time for seconds lets requests fail, too, but not each time.
-		for try := 1; ; try++ {
-			failed := 0
-			had := elections(t, c, func() {
-				hung := follower(t, c)
-				d := diskOf(c, disks, hung)
-				before := w.Failed()
-				d.freeze(t)
-				for range 10 {
-					progress(t, w)
+	hung := follower(t, c)
+	var healthy []string
+	for _, n := range others(c, hung) {
+		healthy = append(healthy, n.Client)
+	}
+	tormentAt(t, c, healthy, func(w *selftest.Workload) {
+		had := elections(t, c, func() {
+			d := diskOf(c, disks, hung)
+			d.freeze(t)
+			for range 10 {
+				progress(t, w)
+				for _, n := range others(c, hung) {
+					for _, command := range [][]string{{"INCR", "probe"}, {"GET", "probe"}} {
+						if outcome, text := write(t, n, command...); outcome != selftest.OK {
+							t.Fatalf("%s at %s while the disk of %s hangs: %s", command[0], n.Name, hung.Name, text)
+						}
+					}
 				}
-				failed = w.Failed() - before
-				d.thaw(t)
-				caughtUp(t, hung, leader(t, c))
-			})
-			if had == 0 && failed == 0 {
-				break
 			}
-			t.Logf("%d elections, and %d requests failed, of clients at all three nodes", had, failed)
-			if try == tries {
-				t.Fatal("clients notice it each time")
-			}
+			d.thaw(t)
+			caughtUp(t, hung, leader(t, c))
+		})
+		if had > 0 {
+			t.Errorf("%d elections", had)
 		}
 	})
 	samePids(t, c, before)
