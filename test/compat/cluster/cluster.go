@@ -7,15 +7,13 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"syscall"
-	"time"
+
+	"github.com/raftkv/raftkv/internal/testenv"
+	"github.com/raftkv/raftkv/selftest"
 )
 
 // Calm keeps a busy machine from electing leaders: a client that meets that in a check sees an unknown outcome, as it must.
@@ -27,26 +25,18 @@ const Patient = "limits: {request_timeout: 30s}\n"
 
 // Cluster is three daemons.
 type Cluster struct {
-	bin   string
 	Nodes []*Node
 }
 
 // Node is one daemon. Client and HTTP are its addresses.
 type Node struct {
 	Name, Client, HTTP string
-	file, log          string
-	cmd                *exec.Cmd
+	process            *selftest.Node
 }
 
 // Build compiles the daemon of the project at root into dir, and returns its path.
 func Build(ctx context.Context, root, dir string) (string, error) {
-	bin := filepath.Join(dir, "raftkv")
-	build := exec.CommandContext(ctx, "go", "build", "-o", bin, "./cmd/raftkv")
-	build.Dir = root
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build raftkv: %w\n%s", err, out)
-	}
-	return bin, nil
+	return testenv.Daemon(ctx, root, dir)
 }
 
 // Host returns an address of 127.0.0.0/8 that the k-th cluster of this process has for itself.
@@ -73,62 +63,36 @@ func CheckFree(addrs ...string) error {
 // Start writes the configurations, with more YAML at their end, and starts
 // three nodes at the ports 5001 and so on of host.
 func Start(ctx context.Context, bin, dir, host, more string) (*Cluster, error) {
-	c := &Cluster{bin: bin}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	var voters strings.Builder
-	for i := 1; i <= 3; i++ {
-		d := &Node{
-			Name: fmt.Sprintf("n%d", i), file: filepath.Join(dir, fmt.Sprintf("n%d.yaml", i)), log: filepath.Join(dir, fmt.Sprintf("n%d.log", i)),
-			Client: fmt.Sprintf("%s:%d", host, 5000+i), HTTP: fmt.Sprintf("%s:%d", host, 5200+i),
-		}
-		if err := CheckFree(d.Client, d.HTTP); err != nil {
-			return nil, err
-		}
-		c.Nodes = append(c.Nodes, d)
-		fmt.Fprintf(&voters, "    - {name: %s, peer: \"%s:%d\", client: \"%s\", http: \"%s\"}\n", d.Name, host, 5100+i, d.Client, d.HTTP)
+	processes, err := selftest.New(selftest.Options{Bin: bin, Dir: dir, Host: host, Voters: 3, YAML: more})
+	if err != nil {
+		return nil, err
 	}
-	for _, d := range c.Nodes {
-		yaml := fmt.Sprintf("node: {name: %s, data_dir: %s}\ncluster:\n  voters:\n%s%s", d.Name, filepath.Join(dir, d.Name), voters.String(), more)
-		if err := os.WriteFile(d.file, []byte(yaml), 0o600); err != nil {
+	c := &Cluster{}
+	for _, n := range processes.Nodes {
+		if err := CheckFree(n.Client, n.HTTP); err != nil {
 			return nil, err
 		}
-		if err := c.Start(d); err != nil {
-			c.Stop()
-			return nil, err
-		}
+		c.Nodes = append(c.Nodes, &Node{Name: n.Name, Client: n.Client, HTTP: n.HTTP, process: n})
 	}
-	for _, d := range c.Nodes {
-		if err := c.Ready(ctx, d); err != nil {
-			c.Stop()
-			return nil, err
-		}
+	err = processes.Start()
+	for i := 0; err == nil && i < len(c.Nodes); i++ {
+		err = c.Ready(ctx, c.Nodes[i])
+	}
+	if err != nil {
+		c.Stop()
+		return nil, err
 	}
 	return c, nil
 }
 
 // Start starts a node that doesn't run.
-func (c *Cluster) Start(d *Node) error {
-	f, err := os.OpenFile(d.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	d.cmd = exec.Command(c.bin, "serve", "--config", d.file)
-	d.cmd.Stderr = f
-	d.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // whatever ends us
-	return d.cmd.Start()
-}
+func (c *Cluster) Start(d *Node) error { return d.process.Start() }
 
 // Kill ends the process with SIGKILL.
-func (d *Node) Kill() {
-	if d.cmd != nil && d.cmd.Process != nil {
-		d.cmd.Process.Kill()
-		d.cmd.Wait()
-		d.cmd = nil
-	}
-}
+func (d *Node) Kill() { d.process.Kill() }
 
 // Stop kills all nodes.
 func (c *Cluster) Stop() {
@@ -139,41 +103,31 @@ func (c *Cluster) Stop() {
 
 // Ready waits until a node serves linearizable reads.
 func (c *Cluster) Ready(ctx context.Context, d *Node) error {
-	for {
-		if code, _ := get(ctx, "http://"+d.HTTP+"/readyz"); code == http.StatusOK {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			b, _ := os.ReadFile(d.log)
-			return fmt.Errorf("%s is not ready: %w\n%s", d.Name, ctx.Err(), b[max(0, len(b)-2000):])
-		case <-time.After(20 * time.Millisecond):
-		}
+	err := selftest.Until(ctx, d.Name+" to be ready", func() (bool, error) {
+		code, _, err := d.process.Get(ctx, "/readyz")
+		return code == http.StatusOK, err
+	})
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, d.process.Tail(10))
 	}
+	return nil
 }
 
 // Leader returns the node that leads, and a follower.
 func (c *Cluster) Leader(ctx context.Context) (leader, follower *Node, err error) {
-	for {
+	err = selftest.Until(ctx, "a leader and a follower", func() (bool, error) {
 		leader, follower = nil, nil
 		for _, d := range c.Nodes {
-			_, body := get(ctx, "http://"+d.HTTP+"/status")
-			switch compact := strings.ReplaceAll(body, " ", ""); {
-			case strings.Contains(compact, `"role":"leader"`):
+			switch status, _ := d.process.Status(ctx); status.Role { // a node that is down has none
+			case "leader":
 				leader = d
-			case strings.Contains(compact, `"role":"follower"`):
+			case "follower":
 				follower = d
 			}
 		}
-		if leader != nil && follower != nil {
-			return leader, follower, nil
-		}
-		select {
-		case <-ctx.Done():
-			return nil, nil, fmt.Errorf("no leader: %w", ctx.Err())
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
+		return leader != nil && follower != nil, nil
+	})
+	return leader, follower, err
 }
 
 // PauseLeaders pauses the leader until another node leads, n times, with between
@@ -187,7 +141,7 @@ func (c *Cluster) PauseLeaders(ctx context.Context, n int, between func() error)
 		if err != nil {
 			return err
 		}
-		leader.cmd.Process.Signal(syscall.SIGSTOP)
+		leader.process.Pause()
 		others := &Cluster{}
 		for _, d := range c.Nodes {
 			if d != leader {
@@ -195,7 +149,7 @@ func (c *Cluster) PauseLeaders(ctx context.Context, n int, between func() error)
 			}
 		}
 		_, _, err = others.Leader(ctx)
-		leader.cmd.Process.Signal(syscall.SIGCONT)
+		leader.process.Resume()
 		if err == nil {
 			err = c.Ready(ctx, leader)
 		}
@@ -204,20 +158,4 @@ func (c *Cluster) PauseLeaders(ctx context.Context, n int, between func() error)
 		}
 	}
 	return between()
-}
-
-func get(ctx context.Context, url string) (int, string) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return 0, ""
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return 0, ""
-	}
-	defer resp.Body.Close()
-	b, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
-	return resp.StatusCode, string(b)
 }

@@ -185,11 +185,9 @@ func readSkips(t *testing.T) map[string]map[string]skip {
 
 // build makes the binary from the tree that this module is in.
 func build(t *testing.T) string {
-	bin := filepath.Join(t.TempDir(), "raftkv")
-	cmd := exec.Command("go", "build", "-o", bin, "./cmd/raftkv")
-	cmd.Dir = "../../.."
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build raftkv: %v\n%s", err, out)
+	bin, err := cluster.Build(t.Context(), "../../..", t.TempDir())
+	if err != nil {
+		t.Fatal(err)
 	}
 	return bin
 }
