@@ -37,11 +37,8 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	binary = filepath.Join(dir, "raftkv")
-	build := exec.Command("go", "build", "-o", binary, "../cmd/raftkv")
-	build.Stderr = os.Stderr
-	if err := build.Run(); err != nil {
-		fmt.Fprintln(os.Stderr, "build raftkv:", err)
+	if binary, err = testenv.Daemon(context.Background(), "..", dir); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	if err := claimNetwork(); err != nil {
@@ -119,10 +116,9 @@ func parallel(t *testing.T) {
 	t.Parallel()
 }
 
-// bothTiers is parallel for a test that does the same in both tiers (testenv.SameInBoth).
+// bothTiers is parallel.
 func bothTiers(t *testing.T) {
 	t.Helper()
-	testenv.SameInBoth(t)
 	parallel(t)
 }
 

@@ -111,6 +111,8 @@ var arrows = map[string][]string{
 
 	"transport/transporttest": {"raft", "transport"},
 
+	"internal/testenv/internal/tier2": {},
+
 	"statemachine/internal/hll":        {},
 	"statemachine/internal/codec":      {},
 	"statemachine/internal/collection": {"statemachine/internal/codec"},

@@ -8,7 +8,7 @@
 // limit, kills nothing. A mutant that survives is a test that is missing.
 //
 //	go test ./internal/mutants                                          that all still fit (tier 1)
-//	go test ./internal/mutants -v -run TestKilled -sample               ten of them, others for each commit
+//	go test ./internal/mutants -v -run TestKilled -gate                 those that .ci/run tries
 //	go test ./internal/mutants -v -run TestKilled/room/NAME -all        one, by all benches listed for it
 //	go test ./internal/mutants -v -run TestKilled -timeout 3h -all      all
 //

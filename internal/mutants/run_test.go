@@ -15,14 +15,12 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 var (
-	sample = flag.Bool("sample", false, "some mutants, others for each commit, by the first bench that is listed for each")
-	finds  = flag.Int("finds", 0, "how many of so many seeds of the simulator find each mutant that -run selects of its list")
-	all    = flag.Bool("all", false, "every mutant that -run selects, by each bench that is listed for it")
+	gate  = flag.Bool("gate", false, "the mutants in gated, by the first bench that is listed for each")
+	finds = flag.Int("finds", 0, "how many of so many seeds of the simulator find each mutant that -run selects of its list")
+	all   = flag.Bool("all", false, "every mutant that -run selects, by each bench that is listed for it")
 )
 
 // mutant is one plausible mistake.
@@ -62,8 +60,16 @@ var rooms = []struct {
 
 const root = "../.."
 
-// sampleSize is how many mutants a sample has: about a minute of both cores.
-const sampleSize = 6
+// gated lists the mutants that .ci/run tries: one for each of the main guarantees. .ci/long tries all.
+var gated = []string{
+	"raft/acknowledgement of what is only in memory",
+	"raft/an old term's entry is committed by counting",
+	"raftlog/entries without a checksum",
+	"snapshot/a snapshot is not synced",
+	"statemachine/a gap in a session runs",
+	"node/a replaced write counts as applied",
+	"resp/an unknown outcome is told as refused",
+}
 
 // benchLimit is far above what a bench takes on a busy machine.
 const benchLimit = 5 * time.Minute
@@ -86,6 +92,11 @@ func TestMutantsFit(t *testing.T) {
 			}
 		}
 	}
+	for _, name := range gated {
+		if !names[name] {
+			t.Errorf("gated names %q, which does not exist", name)
+		}
+	}
 }
 
 // source is the mutated file.
@@ -106,8 +117,8 @@ func (m mutant) source() (string, error) {
 
 // Every mutant is found by the benches that are listed for it.
 func TestKilled(t *testing.T) {
-	if !*all && !*sample {
-		t.Skip("needs -sample, which .ci/run says, or -all")
+	if !*all && !*gate {
+		t.Skip("needs -gate, as in .ci/run, or -all")
 	}
 	type one struct {
 		room string
@@ -116,20 +127,9 @@ func TestKilled(t *testing.T) {
 	var list []one
 	for _, r := range rooms {
 		for _, m := range r.mutants {
-			list = append(list, one{r.name, m})
-		}
-	}
-	if !*all {
-		at := testenv.Pick(len(list))
-		// Neighbours in the list are alike: stride through it, with a step that is prime to its length.
-		var mixed []one
-		for i, step := at, stride(len(list)); len(mixed) < len(list); i += step {
-			mixed = append(mixed, list[i%len(list)])
-		}
-		list = mixed
-		list = list[:min(len(list), sampleSize)]
-		for _, m := range list {
-			t.Logf("sampled: mutant %s/%s", m.room, m.name)
+			if *all || slices.Contains(gated, r.name+"/"+m.name) {
+				list = append(list, one{r.name, m})
+			}
 		}
 	}
 	start := time.Now()
@@ -147,22 +147,6 @@ func TestKilled(t *testing.T) {
 			m.kill(t)
 		})
 	}
-}
-
-// stride is about two fifths of n and has no factor in common with it.
-func stride(n int) int {
-	s := max(1, n*2/5)
-	for gcd(s, n) != 1 {
-		s++
-	}
-	return s
-}
-
-func gcd(a, b int) int {
-	for b != 0 {
-		a, b = b, a%b
-	}
-	return a
 }
 
 // kill runs the benches on the mutated source: the first one, or with -all each.
@@ -231,7 +215,7 @@ func run(t *testing.T, overlay, bench string) verdict {
 	args := []string{"test", "-overlay", overlay, "-count=1", "-failfast", "-vet=off", "-timeout", benchLimit.String(), "-run", "^" + f[1], "./" + f[0]}
 	cmd := exec.CommandContext(ctx, "go", append(args, searchFlags[f[0]]...)...)
 	cmd.Dir = root
-	cmd.Env = append(os.Environ(), "RAFTKV_TEST="+tier, "RAFTKV_TIER1=", "RAFTKV_SAMPLE=")
+	cmd.Env = append(os.Environ(), "RAFTKV_TEST="+tier, "RAFTKV_SAMPLE=")
 	// Fixed seeds keep the verdict from depending on luck. A counterexample needs neither shrinking nor a file in the tree.
 	cmd.Env = append(cmd.Env, "TEST_SEED=1", "RAPID_SEED=1", "RAPID_CHECKS=5000", "RAPID_SHRINKTIME=0s", "RAPID_NOFAILFILE=true")
 	var b bytes.Buffer
@@ -301,12 +285,6 @@ func TestJudge(t *testing.T) {
 	} {
 		if v := judge(tc.out); v.killed != tc.killed || v.why != tc.why {
 			t.Errorf("%s: killed by %q: %q", tc.name, v.killed, v.why)
-		}
-	}
-	for n := 1; n < 300; n++ {
-		s := stride(n)
-		if gcd(s, n) != 1 || s < 1 {
-			t.Errorf("stride %d of %d does not reach all", s, n)
 		}
 	}
 }

@@ -6,14 +6,11 @@ import (
 )
 
 // sample returns the number that selects seeds and sweep points. .ci/run sets RAFTKV_SAMPLE
-// to the commit. It never decides whether a test runs.
+// to a constant, .ci/long to a new value. It never decides whether a test runs.
 func sample() uint64 { return hash(os.Getenv("RAFTKV_SAMPLE")) >> 16 }
 
 // Sampled reports whether long sweeps run only a sample of their points.
 func Sampled() bool { return os.Getenv("RAFTKV_SAMPLE") != "" }
-
-// Pick returns a number below n that depends on the sample.
-func Pick(n int) int { return int(sample() % uint64(n)) }
 
 // Sample returns the points of a sweep to run: first, first+step, and so on. A sampled
 // run takes one point in n and logs which; any other run takes all.
@@ -22,7 +19,7 @@ func Sample(t testing.TB, n int) (first, step int) {
 	if !Sampled() {
 		return 0, 1
 	}
-	first = Pick(n)
+	first = int(sample() % uint64(n))
 	t.Logf("sampled: %s runs points %d, %d, ...", t.Name(), first, first+n)
 	return first, n
 }

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// Rand returns a generator seeded by the test's name and TEST_SEED, which .ci/run derives from
-// the commit. Without that variable it picks a new seed. It logs the seed and is safe for concurrent use.
+// Rand returns a generator seeded by the test's name and TEST_SEED, which is constant in
+// .ci/run. Without that variable it picks a new seed. It logs the seed and is safe for concurrent use.
 func Rand(t testing.TB) *rand.Rand {
 	t.Helper()
 	seed := cmp.Or(os.Getenv("TEST_SEED"), strconv.FormatUint(rand.Uint64(), 10))

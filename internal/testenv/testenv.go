@@ -32,15 +32,6 @@ func Unavailable(t testing.TB, why string) {
 	t.Skip(why)
 }
 
-// SameInBoth skips a test that does the same in both tiers, in a tier 2 that comes after
-// a tier 1 of the same tree: .ci/run says so with RAFTKV_TIER1=done.
-func SameInBoth(t testing.TB) {
-	t.Helper()
-	if Full() && os.Getenv("RAFTKV_TIER1") == "done" {
-		t.Skip("it does the same in tier 1, which has just run")
-	}
-}
-
 // MemoryDir is a directory whose syncs cost nothing, where there is one, for tests in which no disk
 // could tell the difference: a process that is killed leaves there what it wrote, as anywhere.
 func MemoryDir(t testing.TB) string {

@@ -64,19 +64,6 @@ func TestTiers(t *testing.T) {
 	}
 }
 
-// A test that both tiers have in common runs once in .ci/run, and always where tier 1 alone, or tier 2 alone, is run.
-func TestSameInBothRunsOnce(t *testing.T) {
-	for _, tc := range []struct{ tier, before, ended string }{
-		{"", "", ""}, {"", "done", ""}, {"full", "", ""}, {"full", "done", "skip"},
-	} {
-		t.Setenv("RAFTKV_TEST", tc.tier)
-		t.Setenv("RAFTKV_TIER1", tc.before)
-		if r := run(SameInBoth); r.ended != tc.ended {
-			t.Errorf("tier %q after %q: %q, want %q", tc.tier, tc.before, r.ended, tc.ended)
-		}
-	}
-}
-
 // Each part of a sweep has its turn: of 64 commits every one is taken by some.
 func TestEachPartHasItsTurn(t *testing.T) {
 	t.Setenv("RAFTKV_SAMPLE", "")

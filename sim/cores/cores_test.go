@@ -23,7 +23,7 @@ func TestCores(t *testing.T) {
 	case *seedsFlag > 0:
 		seeds = *seedsFlag
 	case testenv.Sampled():
-		from, seeds = testenv.FreshSeed(t), 400 // the hundred of tier 1 stay, these are others for each commit
+		from, seeds = testenv.FreshSeed(t), 400 // the hundred of tier 1 stay, these follow the sample
 	case testenv.Full():
 		seeds = 1000
 	}
