@@ -30,6 +30,10 @@ type backupSource struct {
 	toIndex indexFlag
 	cluster string
 	s3      backup.S3Config
+	skip    skipEntries
+
+	// mayStopEarly accepts the state before an entry that cannot be applied, instead of the selected one.
+	mayStopEarly bool
 }
 
 func (s *backupSource) add(cmd *cobra.Command) {
@@ -40,6 +44,7 @@ func (s *backupSource) add(cmd *cobra.Command) {
 	f.StringVar(&s.s3.Endpoint, "s3-endpoint", "", "`URL` of the S3 service; default Amazon S3")
 	f.StringVar(&s.s3.Region, "s3-region", "", "`region` of the bucket")
 	f.StringVar(&s.s3.Credentials, "s3-credentials", "", "AWS credentials `file`; default AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	s.skip.add(cmd)
 	cmd.MarkFlagsMutuallyExclusive("to-time", "to-index")
 }
 
@@ -181,13 +186,20 @@ func (s *backupSource) rebuild(ctx context.Context, store backup.Store, name str
 		}
 	}
 	m := newMeter(stderr)
-	p, err := h.Rebuild(ctx, target, m.show)
+	r := backup.Recovery{Skip: s.skip}
+	p, err := h.Rebuild(ctx, target, &r, m.show)
 	m.clear()
 	if err != nil {
 		return nil, withCoverage(err, h)
 	}
+	if e := r.Stopped; e != nil && !s.mayStopEarly {
+		return nil, exitWith(exitDamaged, fmt.Errorf("%w; use another binary, stop before it with --to-index %d, or leave it out with --skip-entry %d",
+			e, e.Index-1, e.Index))
+	}
+	printLeftOut(stderr, &r, target)
+	target = p.Machine.Applied().Index
 	fmt.Fprintf(stderr, "recovery point: index %d at %s, from %s\n", target, p.Taken.Format(backup.TimeFormat), p.Base.Name)
-	if !s.hasTarget() {
+	if !s.hasTarget() && r.Stopped == nil {
 		fmt.Fprintln(stderr, "this is the latest point; --to-time or --to-index selects an earlier one")
 	}
 	if databases, err := ask(p.Machine, statemachine.Command{Op: statemachine.OpDatabases}); err == nil && len(databases.Array) == 0 {

@@ -21,7 +21,7 @@ import (
 func newData() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "data",
-		Short: "Inspect a stopped node's data directory, or recover from quorum loss",
+		Short: "Inspect a stopped node's data directory, salvage it, or recover from quorum loss",
 	}
 	var o raftlog.DumpOptions
 	check := &cobra.Command{
@@ -34,7 +34,7 @@ func newData() *cobra.Command {
 	}
 	check.Flags().BoolVar(&o.Entries, "entries", false, "one line for each entry of the log")
 	check.Flags().IntVar(&o.Data, "bytes", 0, "with --entries: number of data bytes to print per entry")
-	c.AddCommand(check, newRecover(), newLiftFence())
+	c.AddCommand(check, newSalvage(), newRecover(), newLiftFence())
 	return c
 }
 

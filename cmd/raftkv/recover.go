@@ -107,8 +107,8 @@ func openStopped(dir string) (_ *stopped, err error) {
 	if rec.Birth == nil {
 		return nil, fmt.Errorf("%s belongs to no cluster yet: there is nothing to recover", dir)
 	}
-	if _, err := os.Stat(filepath.Join(dir, daemon.DivergedFile)); err == nil {
-		return nil, exitWith(exitDamaged, fmt.Errorf("%s has a file %q: the state of this node is known to be wrong; use another node", dir, daemon.DivergedFile))
+	if err := refuseDiverged(dir); err != nil {
+		return nil, err
 	}
 	if s.log, err = raftlog.Open(filepath.Join(dir, daemon.LogDir), raftlog.Options{Logger: slog.New(slog.DiscardHandler)}); err != nil {
 		return nil, exitWith(daemon.LogCode(err), err)
@@ -139,6 +139,14 @@ func openStopped(dir string) (_ *stopped, err error) {
 	}
 	s.core = core.Status()
 	return s, nil
+}
+
+// refuseDiverged returns an error if the state in a data directory is known to be wrong.
+func refuseDiverged(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, daemon.DivergedFile)); err == nil {
+		return exitWith(exitDamaged, fmt.Errorf("%s has a file %q: the state of this node is known to be wrong; use another node", dir, daemon.DivergedFile))
+	}
+	return nil
 }
 
 // replay builds the state at the end of the log, committed or not.
@@ -196,6 +204,10 @@ func recoverCluster(w io.Writer, dir string, accept bool, minIndex raft.Index) (
 		return errNotAccepted
 	}
 	state, err := s.replay()
+	if _, ok := errors.AsType[*backup.EntryError](err); ok {
+		return exitWith(exitDamaged, fmt.Errorf("%w; nothing was changed. Use the previous or a fixed binary, or turn the directory "+
+			"into a backup and restore that: raftkv data salvage --dir %s FILE", err, dir))
+	}
 	if err != nil {
 		return exitWith(exitDamaged, fmt.Errorf("%w; nothing was changed", err))
 	}

@@ -25,7 +25,7 @@ import (
 func newRestore() *cobra.Command {
 	var dir string
 	var floor minIndex
-	var source backupSource
+	source := backupSource{mayStopEarly: true}
 	c := &cobra.Command{
 		Use:   "restore BACKUP --dir DIR",
 		Short: "Create a new cluster from a backup",
@@ -33,7 +33,8 @@ func newRestore() *cobra.Command {
 			"bootstrap a new cluster with the state in the backup. Restore the same backup on every node, or on just one,\n" +
 			"from which the others fetch it. BACKUP - is standard input.\n\n" +
 			"The new cluster has a new UUID. If another cluster runs at the configured addresses, the node refuses to start\n" +
-			"and leaves that cluster unchanged. If restore is interrupted, run it again.\n\n" + backupSourceHelp,
+			"and leaves that cluster unchanged. If restore is interrupted, run it again.\n\n" +
+			"If an archived entry cannot be applied, restore stops before it and says what it left out; see --skip-entry.\n\n" + backupSourceHelp,
 		Example: "  raftkv restore today.rkvbackup --dir /var/lib/raftkv\n  raftkv restore /mnt/backups/raftkv --to-time 2026-12-24T09:30:00Z --dir /var/lib/raftkv",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

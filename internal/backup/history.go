@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/raft"
+	"github.com/raftkv/raftkv/statemachine"
 )
 
 // ErrNotCovered means that a recovery target lies outside the history, or doesn't identify one point in it.
@@ -157,8 +158,21 @@ func (h *History) plan(target raft.Index) (base Info, segments []SegmentInfo, er
 
 // Rebuild returns the state at target. It replays the archive on top of a backup, and compares the state hash at
 // the end of each segment. progress reports bytes of the backup, then segments.
+// If an entry cannot be applied, r decides whether the state ends before it, and records what was left out.
 // Errors: ErrNotCovered, ErrDamaged, ErrVersion, and those of the store.
-func (h *History) Rebuild(ctx context.Context, target raft.Index, progress func(done, all int64)) (*Point, error) {
+func (h *History) Rebuild(ctx context.Context, target raft.Index, r *Recovery, progress func(done, all int64)) (p *Point, err error) {
+	err = r.retry(func() error {
+		if r.Stopped != nil {
+			target = r.Stopped.Index - 1
+		}
+		p, err = h.rebuild(ctx, target, r, progress)
+		return err
+	})
+	return p, err
+}
+
+// rebuild is one attempt of Rebuild.
+func (h *History) rebuild(ctx context.Context, target raft.Index, r *Recovery, progress func(done, all int64)) (*Point, error) {
 	base, segments, err := h.plan(target)
 	if err != nil {
 		return nil, err
@@ -181,10 +195,14 @@ func (h *History) Rebuild(ctx context.Context, target raft.Index, progress func(
 			continue
 		}
 		n := min(info.Last, target) - info.First + 1
-		if err := Replay(p.Machine, s.Entries[:n]); err != nil {
-			return nil, fmt.Errorf("segment %s: %w: %w", info.Name, ErrVersion, err)
+		if err := r.replay(p.Machine, s.Entries[:n]); err != nil {
+			if unknown, ok := errors.AsType[*statemachine.StopError](err); ok && !slices.Contains(r.Skip, unknown.Index) {
+				err = fmt.Errorf("segment %s: %w: %w", info.Name, ErrVersion, unknown) // final: a newer binary can apply it
+			}
+			return nil, err
 		}
-		if info.Last <= target && p.Machine.Hash() != s.Hash {
+		skipped := len(r.Skipped) > 0 && r.Skipped[0].Index <= info.Last // the archived hash includes that entry
+		if info.Last <= target && !skipped && p.Machine.Hash() != s.Hash {
 			return nil, fmt.Errorf("%w: after segment %s the state hash is %x, want %x", ErrDamaged, info.Name, p.Machine.Hash(), s.Hash)
 		}
 		prev, p.Taken = s, time.UnixMilli(s.Wall[n-1]).UTC()

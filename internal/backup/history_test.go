@@ -75,7 +75,7 @@ func (r *recorded) history() *History {
 
 // rebuild checks that a recovery point, encoded as a backup, has the recorded hash.
 func (r *recorded) rebuild(index raft.Index) error {
-	p, err := r.history().Rebuild(r.t.Context(), index, func(int64, int64) {})
+	p, err := r.history().Rebuild(r.t.Context(), index, new(Recovery), func(int64, int64) {})
 	if err != nil {
 		return err
 	}

@@ -29,23 +29,6 @@ type readFunc func([]byte) (int, error)
 
 func (f readFunc) Read(p []byte) (int, error) { return f(p) }
 
-// Replay applies the entries that follow m.Applied and skips earlier ones. An entry that this binary can't
-// apply returns a *statemachine.StopError.
-func Replay(m *statemachine.Machine, entries []raft.Entry) (err error) {
-	defer func() {
-		if err = m.Err(); err != nil {
-			_ = recover() // Apply panicked with err
-		}
-	}()
-	var result []byte
-	for _, e := range entries {
-		if e.Index > m.Applied().Index {
-			result = m.Apply(e, result[:0])
-		}
-	}
-	return nil
-}
-
 // SaveSnapshot writes the state of m to dir, with the given membership.
 func SaveSnapshot(dir *snapshot.Dir, m *statemachine.Machine, members raft.Configuration) error {
 	return encode(m, members, dir.Save)
