@@ -165,9 +165,9 @@ func (r *Raft) CheckChange(id NodeID, m *Member) error {
 	case m != nil && max(len(m.Name), len(m.Peer), len(m.Client), len(m.HTTP)) > maxName:
 		return refuse("names and addresses have at most %d bytes", maxName)
 	}
-	if m != nil {
+	if m != nil && (!member || m.Name != old.Name || m.Learner != old.Learner) {
 		for _, o := range c.Members {
-			if o.ID != id && o.Name == m.Name {
+			if o.ID != id && o.Name == m.Name && (member || !r.replaceable(o)) {
 				return refuse("the name %q is taken by node %v", m.Name, o.ID)
 			}
 		}
@@ -187,6 +187,13 @@ func (r *Raft) CheckChange(id NodeID, m *Member) error {
 		}
 	}
 	return r.staysAvailable(id, changed(c, id, m))
+}
+
+// replaceable reports whether a new learner may share the name of m: m is a voter that no longer answers. The
+// learner cannot be promoted until m is removed.
+func (r *Raft) replaceable(m Member) bool {
+	w := r.window(m.ID)
+	return !m.Learner && w != nil && w.silent >= r.cfg.ElectionTicks
 }
 
 // caughtUp tells why a learner can't be promoted yet: it must be within one

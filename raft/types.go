@@ -73,7 +73,7 @@ func (e Entry) size() int { return len(e.Data) + entryOverhead }
 // Member is one node in a Configuration.
 type Member struct {
 	ID      NodeID
-	Name    string // for people: unique in a configuration, not an identity
+	Name    string // for people, not an identity: unique, except that one learner may share that of the voter it replaces
 	Peer    string // host:port where other nodes reach it
 	Client  string // host:port where clients reach it; a hint
 	HTTP    string // host:port of its HTTP side; a hint
