@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"math"
 
 	"github.com/raftkv/raftkv/raft"
@@ -15,7 +16,10 @@ type transfer struct {
 }
 
 func (r *Replica) onChangeMember(ev ChangeMember) {
-	switch {
+	switch err := r.checkName(ev); {
+	case err != nil:
+		ev.Done(err)
+		return
 	case ev.DryRun:
 		ev.Done(r.core.CheckChange(ev.ID, ev.Member))
 		return
@@ -35,6 +39,24 @@ func (r *Replica) onChangeMember(ev ChangeMember) {
 		now.Peer, now.Client, now.HTTP = ev.Member.Peer, ev.Member.Client, ev.Member.HTTP
 		ev.Member = &now
 	}
+	r.proposeChange(ev)
+}
+
+// checkName refuses a new member with the name of another. The core allows that for the replacement of a dead voter,
+// which only automatic joining may start: it also finishes it.
+func (r *Replica) checkName(ev ChangeMember) error {
+	c := r.core.Status().Config
+	if _, member := c.Find(ev.ID); member || ev.Member == nil || ev.Moved || !r.leads() {
+		return nil
+	}
+	if voter, _ := holders(c, ev.Member.Name); voter != nil {
+		return &raft.ChangeError{ID: ev.ID, Reason: fmt.Sprintf("the name %q is taken by node %v", voter.Name, voter.ID)}
+	}
+	return nil
+}
+
+// proposeChange appends a membership change to the log. The log must be open.
+func (r *Replica) proposeChange(ev ChangeMember) {
 	id, err := r.core.ChangeMember(ev.ID, ev.Member)
 	if err != nil {
 		ev.Done(err)
@@ -70,6 +92,7 @@ func (r *Replica) onTransfer(ev Transfer) {
 		ev.Done(nil)
 		return
 	}
+	r.health.yieldsTo = r.tick + r.ticks(yieldTime)
 	r.transfers = append(r.transfers, transfer{until: r.transferEnd(), term: r.soft.Term, done: ev.Done})
 }
 
@@ -77,10 +100,13 @@ func (r *Replica) onTransfer(ev Transfer) {
 // gives up after an election timeout, and the next leader needs a moment.
 func (r *Replica) transferEnd() uint64 { return r.tick + 2*uint64(r.cfg.Raft.ElectionTicks) }
 
-// successor is the voter that is nearest to the end of the log, of those that
+// successor is the healthy voter with the highest priority, or else the voter that is nearest to the end of the log, of those that
 // answer and have room on their disks; one that has little is better than none.
 func (r *Replica) successor() raft.NodeID {
 	s := r.core.Status()
+	if p := r.preferred(s); p != nil {
+		return p.id
+	}
 	best, match, low := raft.None, raft.Index(0), true
 	for _, f := range s.Followers {
 		if !f.Active || f.Full || !s.Config.IsVoter(f.ID) {

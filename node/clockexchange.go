@@ -89,6 +89,7 @@ func (r *Replica) onClock(from raft.NodeID, boot uint64, d *packetReader) {
 	case boot == r.cfg.Raft.Boot && p.askedAt <= r.clock.mono:
 		w.samples = slices.DeleteFunc(w.samples, func(s clockSample) bool { return s.from == from || r.sampleAge(s) > clockSampleTTL })
 		w.samples = append(w.samples, clockSample{p, from, r.clock.mono - p.askedAt})
+		r.noteRoundTrip(from, r.clock.mono-p.askedAt)
 	}
 }
 

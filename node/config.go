@@ -67,6 +67,10 @@ type Config struct {
 	// new leader trusts its own.
 	ClockOffset func(offset raft.Time) []byte
 
+	// HealthLevel is the level from which members report their health to the leader. Roster and Priority depend on
+	// those reports. 0: never.
+	HealthLevel uint32
+
 	// InForce, if set, is called with the level in force: by New, and on the loop when the entry that raises it is
 	// applied. From then on no older binary may come back to this data. It must not block.
 	InForce func(level uint32)
@@ -142,6 +146,9 @@ type Tuning struct {
 	// VerifyTicks is the pause between two comparisons of states, 0: this node proposes
 	// none as leader, but answers those of others.
 	VerifyTicks int
+
+	// Priority makes a leader with a lower one hand over to this node, once this node has been healthy for a while.
+	Priority int
 }
 
 // InboxLimits bounds the lanes of the inbox.
@@ -238,5 +245,6 @@ func (t Tuning) Validate() error {
 	check(t.MaxTrailingEntries >= t.TrailingEntries, "MaxTrailingEntries below TrailingEntries")
 	check(t.FreezeTicks >= 1, "FreezeTicks below 1")
 	check(t.VerifyTicks >= 0, "VerifyTicks below 0")
+	check(t.Priority >= 0, "Priority below 0")
 	return errors.Join(errs...)
 }

@@ -22,6 +22,7 @@ import (
 //	probeReply :     item = id index
 //	report   :       item = index level hash(16), see compare.go; boot is the sender's
 //	clock    : flags askedAt wall now base, see clockexchange.go
+//	health   : good(1) priority, see health.go; boot is the sender's
 //
 // Numbers are uvarints. boot is the asking node's boot, in both directions: an
 // answer to an earlier boot means nothing to the present one.
@@ -40,6 +41,7 @@ const (
 	packetProbeReply packetKind = 9
 	packetVouchedAsk packetKind = 10
 	packetClock      packetKind = 12
+	packetHealth     packetKind = 13
 )
 
 // Bounds of decoding. They are constants of the format.

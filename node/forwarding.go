@@ -317,6 +317,8 @@ func (r *Replica) onPacket(ev Packet) {
 		}
 	case packetClock:
 		r.onClock(ev.From, boot, &d)
+	case packetHealth:
+		r.onHealth(ev.From, &d)
 	case packetProbe:
 		r.onProbe(ev.From, boot, &d)
 	case packetProbeReply:

@@ -84,6 +84,9 @@ type Replica struct {
 	level     level
 	snap      snapshots
 	fetch     fetching
+	peers     []peer
+	health    health
+	join      autoJoin
 	transfers []transfer
 	changes   int // membership changes that are proposed and not settled
 	closing   bool
@@ -172,6 +175,7 @@ func (r *Replica) Handle(ev Event) {
 		r.markStalled()
 	case inTransit:
 		r.core.InTransit(ev.peer)
+		r.noteHeard(ev.peer)
 	case Heard:
 		r.onHeard(ev)
 	case Saved:
@@ -184,6 +188,8 @@ func (r *Replica) Handle(ev Event) {
 		r.onSpace(ev)
 	case Tuning:
 		r.onTuning(ev)
+	case Roster:
+		r.join.roster = ev
 	case ChangeMember:
 		r.onChangeMember(ev)
 	case Transfer:
@@ -285,7 +291,9 @@ func (r *Replica) onSoft(s raft.Soft) {
 	r.log.Info("role changed", "role", s.Role.String(), "term", uint64(s.Term), "leader", s.Leader.String(), "reason", s.Reason)
 	r.metrics.RoleChanges.Add(1)
 	if was.Leader != s.Leader || was.Term != s.Term {
+		r.noteLeadershipEnded(was.Leader)
 		r.ledSince = r.tick
+		r.join.roster.Empty, r.join.status = nil, nil
 		r.askClocks()
 		r.forgetAsks()
 	}
@@ -304,6 +312,7 @@ func (r *Replica) onReceived(ms []raft.Message) {
 		}
 		r.core.Receive(ms[i])
 		r.noteLeaderCommit(&ms[i])
+		r.noteHeard(ms[i].From)
 	}
 	r.metrics.Received.Add(uint64(len(ms)))
 }
@@ -368,6 +377,10 @@ func (r *Replica) onTick(ev Tick) {
 	r.proposeVerify()
 	r.proposeLevel()
 	r.lookAtPoints()
+	r.trackPeers(s.Config)
+	r.reportHealth(s)
+	r.advanceJoins()
+	r.placeLeader(s)
 }
 
 // lookTicks is the pause between looks at what needs no haste: deadlines, snapshots, members.

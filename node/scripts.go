@@ -358,6 +358,7 @@ func (r *Replica) openLog() {
 		r.proposeTime()
 		r.proposeVerify()
 		r.proposeLevel()
+		r.advanceJoins()
 	}
 	r.markStalled()
 }

@@ -57,6 +57,10 @@ type Status struct {
 	ClockSkewSeconds float64 `json:"clock_skew_seconds"`
 	// ClockOffsetSeconds is cluster time minus log time: the sum of all clock steps that the cluster has followed.
 	ClockOffsetSeconds float64 `json:"clock_offset_seconds"`
+	// Priority is Tuning.Priority.
+	Priority int `json:"priority,omitempty"`
+	// Joining lists the nodes that are joining automatically. Only the leader knows them.
+	Joining []JoinStatus `json:"joining,omitempty"`
 	// Saves is for INFO.
 	Saves SaveStatus `json:"-"`
 }
@@ -86,6 +90,7 @@ type MemberStatus struct {
 	Low     bool   `json:"low,omitempty"`     // its disk is short of space
 
 	ClockSkewSeconds float64 `json:"clock_skew_seconds,omitempty"` // as in Status, measured from this node
+	RoundTripSeconds float64 `json:"round_trip_seconds,omitempty"` // from this node and back; 0 if it does not answer
 }
 
 func idText(id raft.NodeID) string {
@@ -127,6 +132,8 @@ func (r *Replica) Status() Status {
 		UptimeSeconds:  float64(r.tick) * r.cfg.Tick.Seconds(),
 		SilenceSeconds: float64(r.tick-r.inTouch) * r.cfg.Tick.Seconds(),
 		Boot:           fmt.Sprintf("%x", r.cfg.Raft.Boot),
+		Priority:       r.cfg.Priority,
+		Joining:        r.join.status,
 	}
 	s.Saves = SaveStatus{Count: r.metrics.Snapshots.Load(), LastTook: time.Duration(r.snap.took) * r.cfg.Tick, LastFailed: r.snap.failures > 0}
 	if r.snap.running {
@@ -164,6 +171,9 @@ func (r *Replica) Status() Status {
 		t := MemberStatus{
 			ID: idText(m.ID), Name: m.Name, Peer: m.Peer, Client: m.Client, HTTP: m.HTTP, Learner: m.Learner,
 			Active: m.ID == c.ID, ClockSkewSeconds: r.clockSkew(m.ID).Seconds(),
+		}
+		if _, fresh := r.clockOf(m.ID); fresh && r.peer(m.ID) != nil {
+			t.RoundTripSeconds = r.peer(m.ID).roundTrip.Seconds()
 		}
 		for _, f := range c.Followers {
 			if f.ID == m.ID {
