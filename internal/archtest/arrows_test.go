@@ -73,7 +73,7 @@ var arrows = map[string][]string{
 	"config":                 {},
 	"resp":                   {},
 	"client":                 {"internal/prefix", "resp"},
-	"server/resp":            {"internal/sys", "internal/rdb", "internal/jsonvalue", "server/geo", "server/feed", "server/access", "server/script", "node", "statemachine", "resp", "raft"},
+	"server/resp":            {"internal/sys", "internal/jsonvalue", "server/resp/internal/command", "server/feed", "server/access", "server/script", "node", "statemachine", "resp", "raft"},
 	"server/script":          {"resp", "server/script/lua"},
 	"server/script/lua":      {},
 	"server/resp/resptest":   {"server/feed", "server/access", "node", "raft", "resp", "server/resp", "statemachine"},
@@ -110,6 +110,8 @@ var arrows = map[string][]string{
 	"internal/testenv":       {},
 
 	"transport/transporttest": {"raft", "transport"},
+
+	"server/resp/internal/command": {"internal/rdb", "resp", "server/access", "server/geo", "server/script", "statemachine"},
 
 	"internal/testenv/internal/tier2": {},
 

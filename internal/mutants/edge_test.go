@@ -83,7 +83,7 @@ var respMutants = []mutant{
 		{"		if !s.done {\n			break\n		}\n", ""},
 	}, []string{"server/resp TestRing"}},
 	{"ONCE takes what is no write of keys", "sessions are for writes of keys", "server/resp/sessions.go", []edit{
-		{"	if cmd.flags&(fWrite|fScript) == 0 || cmd.parse == nil || cmd.group == \"session\" {", "	if cmd.flags&(fWrite|fScript) == 0 {"},
+		{"	if cmd.Flags&(command.Write|command.Script) == 0 || cmd.Parse == nil || cmd.Group == \"session\" {", "	if cmd.Flags&(command.Write|command.Script) == 0 {"},
 	}, []string{"server/resp TestRepliesAreRedisReplies"}},
 	{"a bulk of any length is read", "claimed lengths cost nothing", "resp/reader.go", []edit{
 		{"	case n > r.lim.Bulk:", "	case false:"},

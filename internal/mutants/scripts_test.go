@@ -73,6 +73,6 @@ var scriptMutants = []mutant{
 		{"		text = h.refused(cmd, args)\n", "		text = \"\"\n"},
 	}, []string{"server/resp TestScriptsHaveTheRightsOfTheirUser"}},
 	{"a script that only reads writes", "EVAL_RO refuses writes", "server/resp/scripts.go", []edit{
-		{"h.readOnly && cmd.flags&fWrite != 0", "false"},
+		{"h.readOnly && cmd.Flags&command.Write != 0", "false"},
 	}, []string{"server/resp TestCallsOfScripts"}},
 }

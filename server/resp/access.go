@@ -5,16 +5,17 @@ import (
 
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/server/access"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
 // Catalog lists the commands of this server for the rules on users.
-func Catalog() *access.Catalog { return newTable().catalog() }
+func Catalog() *access.Catalog { return newTable(nil).catalog() }
 
 func (t *table) catalog() *access.Catalog {
 	var list []access.Command
-	add := func(c *command) {
-		list = append(list, access.Command{Name: c.fullName(), Categories: c.categories()})
+	add := func(c *row) {
+		list = append(list, access.Command{Name: c.FullName(), Categories: c.Categories()})
 	}
 	for _, c := range t.list {
 		add(c)
@@ -33,23 +34,23 @@ const (
 )
 
 // may tells why the user may not send the request, or "".
-func may(u *access.User, cmd *command, args [][]byte) string {
+func may(u *access.User, cmd *row, args [][]byte) string {
 	if u.Full() {
 		return ""
 	}
-	if !u.Allows(cmd.fullName()) {
-		return "NOPERM this user has no permissions to run the '" + cmd.fullName() + "' command"
+	if !u.Allows(cmd.FullName()) {
+		return "NOPERM this user has no permissions to run the '" + cmd.FullName() + "' command"
 	}
 	refused := ""
-	cmd.eachKey(args, func(i int, use keyUse) bool {
-		if !u.Key(args[i], use.need()) {
+	cmd.EachKey(args, func(i int, use command.KeyUse) bool {
+		if !u.Key(args[i], use.Need()) {
 			refused = errNoKey
 		}
 		return refused == ""
 	})
-	if refused == "" && cmd.channels != nil {
-		for _, ch := range cmd.channels(args) {
-			if !u.Channel(ch, cmd.flags&fPatterns != 0) {
+	if refused == "" && cmd.Channels != nil {
+		for _, ch := range cmd.Channels(args) {
+			if !u.Channel(ch, cmd.Flags&command.Patterns != 0) {
 				return errNoChannel
 			}
 		}
@@ -88,22 +89,22 @@ func (c *conn) judge() { c.checked = c.user == nil || !c.user.Full() || c.onlySu
 
 // permitted tells whether the user of the connection may send the request. If
 // not it answers it.
-func (c *conn) permitted(cmd *command, args [][]byte) bool {
+func (c *conn) permitted(cmd *row, args [][]byte) bool {
 	text := errNoAuth
 	switch {
-	case c.onlySubscriber() && cmd.flags&fSubscribed == 0:
-		c.w.Error("ERR Can't execute '" + cmd.fullName() + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+	case c.onlySubscriber() && cmd.Flags&command.Subscribed == 0:
+		c.w.Error("ERR Can't execute '" + cmd.FullName() + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 		c.answer()
 		return false
 	case c.user != nil:
 		text = may(c.user, cmd, args)
-	case cmd.flags&fNoAuth != 0:
+	case cmd.Flags&command.NoAuth != 0:
 		text = ""
 	}
 	if text == "" {
 		return true
 	}
-	if cmd.flags&fSelects != 0 {
+	if cmd.Flags&command.Selects != 0 {
 		c.selectDenied(args[1])
 	}
 	c.srv.denied.add(c, cmd, args, text)

@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/access"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -20,28 +21,55 @@ func init() { register(aclCommands) }
 
 // aclCommands are about users. Users live in the log: LIST and GETUSER are
 // linearizable, and SETUSER and DELUSER writes.
-func aclCommands() []command {
-	return []command{
-		{name: "acl", arity: -2, group: "server", since: "6.0.0", cost: "O(n) in the users", summary: "Manage users and permissions, which are replicated to all nodes", subs: []*command{
-			{name: "cat", arity: -2, flags: fLocal | fLoading | fNoScript | fSecret, since: "6.0.0", cost: "O(n) in the commands", syntax: "[category]", summary: "List the categories, or the commands of one", local: aclCat},
-			{name: "deluser", arity: -3, flags: fWrite | fNoData | fAdmin | fNoScript | fNoMulti | fAnyNode | fAudit, since: "6.0.0", cost: "O(n) in the users", syntax: "username [username ...]",
-				summary: "Remove users and close their connections", parse: parseDelUser, tell: tellDelUser},
-			{name: "dryrun", arity: -4, flags: fLocal | fAdmin | fLoading | fNoScript, since: "7.0.0", cost: "that of the check", syntax: "username command [arg [arg ...]]",
-				summary: "Check on this node whether a user may run a command", local: aclDryRun},
-			{name: "genpass", arity: -2, flags: fLocal | fLoading | fNoScript | fSecret, since: "6.0.0", cost: "O(1)", syntax: "[bits]", summary: "Generate a random password", local: aclGenPass},
-			{name: "getuser", arity: 3, flags: fRead | fNoData | fAdmin | fNoScript | fNoMulti | fAnyNode, since: "6.0.0", cost: "O(n) in the rules", syntax: "username", summary: "Get the rules of a user", parse: parseGetUser, tell: tellGetUser},
-			{name: "list", arity: 2, flags: fRead | fNoData | fAdmin | fNoScript | fNoMulti | fAnyNode, since: "6.0.0", cost: "O(n) in the users", summary: "List the users with their rules",
-				parse: parseUsers, tell: tellUsers(func(u *access.User) string { return "user " + u.Name() + " " + u.Rules() })},
-			{name: "load", arity: 2, flags: fLocal | fAdmin | fLoading | fNoScript, since: "6.0.0", cost: "O(1)", summary: "Not supported: there is no ACL file", local: aclNoFile},
-			{name: "log", arity: -2, flags: fLocal | fAdmin | fLoading | fNoScript, since: "6.0.0", cost: "O(n)", syntax: "[count | RESET]", summary: "List recent ACL denials on this node", local: aclLog},
-			{name: "save", arity: 2, flags: fLocal | fAdmin | fLoading | fNoScript, since: "6.0.0", cost: "O(1)", summary: "Not supported: there is no ACL file", local: aclNoFile},
-			{name: "setuser", arity: -3, flags: fLocal | fCluster | fAdmin | fNoScript | fNoMulti | fBlocks, since: "6.0.0", cost: "O(n) in the rules", syntax: "username [rule [rule ...]]",
-				summary: "Create or modify a user: on off nopass >password #hash ~keys %R~keys %W~keys &channels +command -command +@category", local: aclSetUser},
-			{name: "users", arity: 2, flags: fRead | fNoData | fAdmin | fNoScript | fNoMulti | fAnyNode, since: "6.0.0", cost: "O(n) in the users", summary: "List the names of the users",
-				parse: parseUsers, tell: tellUsers((*access.User).Name)},
-			{name: "whoami", arity: 2, flags: fLocal | fLoading | fNoScript | fSecret, since: "6.0.0", cost: "O(1)", summary: "Get the name of the connection's user",
+func aclCommands(s *Server) []row {
+	return []row{
+		{Spec: command.Spec{Name: "acl", Arity: -2, Group: "server", Since: "6.0.0", Cost: "O(n) in the users",
+			Summary: "Manage users and permissions, which are replicated to all nodes"}, subs: []*row{
+			{Spec: command.Spec{Name: "cat", Arity: -2,
+				Flags: command.Local | command.Loading | command.NoScript | command.Secret, Since: "6.0.0",
+				Cost: "O(n) in the commands", Syntax: "[category]", Summary: "List the categories, or the commands of one"},
+				local: aclCat},
+			{Spec: command.Spec{Name: "deluser", Arity: -3,
+				Flags: command.Write | command.NoData | command.Admin | command.NoScript | command.NoMulti | command.AnyNode | command.Audit,
+				Since: "6.0.0", Cost: "O(n) in the users", Syntax: "username [username ...]",
+				Summary: "Remove users and close their connections", Parse: s.parseDelUser, Reply: replyDelUser}},
+			{Spec: command.Spec{Name: "dryrun", Arity: -4,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "7.0.0",
+				Cost: "that of the check", Syntax: "username command [arg [arg ...]]",
+				Summary: "Check on this node whether a user may run a command"}, local: aclDryRun},
+			{Spec: command.Spec{Name: "genpass", Arity: -2,
+				Flags: command.Local | command.Loading | command.NoScript | command.Secret, Since: "6.0.0", Cost: "O(1)",
+				Syntax: "[bits]", Summary: "Generate a random password"}, local: aclGenPass},
+			{Spec: command.Spec{Name: "getuser", Arity: 3,
+				Flags: command.Read | command.NoData | command.Admin | command.NoScript | command.NoMulti | command.AnyNode,
+				Since: "6.0.0", Cost: "O(n) in the rules", Syntax: "username", Summary: "Get the rules of a user",
+				Parse: parseGetUser, Reply: s.replyGetUser}},
+			{Spec: command.Spec{Name: "list", Arity: 2,
+				Flags: command.Read | command.NoData | command.Admin | command.NoScript | command.NoMulti | command.AnyNode,
+				Since: "6.0.0", Cost: "O(n) in the users", Summary: "List the users with their rules", Parse: parseUsers,
+				Reply: s.replyUsers(func(u *access.User) string { return "user " + u.Name() + " " + u.Rules() })}},
+			{Spec: command.Spec{Name: "load", Arity: 2,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "6.0.0", Cost: "O(1)",
+				Summary: "Not supported: there is no ACL file"}, local: aclNoFile},
+			{Spec: command.Spec{Name: "log", Arity: -2,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "6.0.0", Cost: "O(n)",
+				Syntax: "[count | RESET]", Summary: "List recent ACL denials on this node"}, local: aclLog},
+			{Spec: command.Spec{Name: "save", Arity: 2,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "6.0.0", Cost: "O(1)",
+				Summary: "Not supported: there is no ACL file"}, local: aclNoFile},
+			{Spec: command.Spec{Name: "setuser", Arity: -3,
+				Flags: command.Local | command.Cluster | command.Admin | command.NoScript | command.NoMulti | command.FlushFirst,
+				Since: "6.0.0", Cost: "O(n) in the rules", Syntax: "username [rule [rule ...]]",
+				Summary: "Create or modify a user: on off nopass >password #hash ~keys %R~keys %W~keys &channels +command -command +@category"},
+				local: aclSetUser},
+			{Spec: command.Spec{Name: "users", Arity: 2,
+				Flags: command.Read | command.NoData | command.Admin | command.NoScript | command.NoMulti | command.AnyNode,
+				Since: "6.0.0", Cost: "O(n) in the users", Summary: "List the names of the users", Parse: parseUsers,
+				Reply: s.replyUsers((*access.User).Name)}},
+			{Spec: command.Spec{Name: "whoami", Arity: 2,
+				Flags: command.Local | command.Loading | command.NoScript | command.Secret, Since: "6.0.0", Cost: "O(1)",
+				Summary: "Get the name of the connection's user"},
 				local: func(c *conn, _ [][]byte) { c.w.BulkString(c.user.Name()) }},
-			helpCommand(),
 		}},
 	}
 }
@@ -58,7 +86,7 @@ func aclCat(c *conn, args [][]byte) {
 	case 3:
 		list, ok := cat.In(string(args[2]))
 		if !ok {
-			c.w.Error("ERR Unknown category '" + clip(args[2], 128) + "'")
+			c.w.Error("ERR Unknown category '" + command.Clip(args[2], 128) + "'")
 			return
 		}
 		c.w.Array(len(list))
@@ -66,31 +94,31 @@ func aclCat(c *conn, args [][]byte) {
 			c.w.BulkString(name)
 		}
 	default:
-		c.w.Error(arityText(c.srv.table.byName["acl|cat"]))
+		c.w.Error(c.srv.table.byName["acl|cat"].ArityError())
 	}
 }
 
-func parseDelUser(r *request) string {
-	r.cmd.Op = statemachine.OpUserDel
+func (s *Server) parseDelUser(r *command.Request) string {
+	r.Cmd.Op = statemachine.OpUserDel
 	var names []string
-	for _, name := range r.args[2:] {
+	for _, name := range r.Args[2:] {
 		names = append(names, string(name))
 		if string(name) == access.DefaultUser {
 			return "ERR The 'default' user cannot be removed"
 		}
 	}
-	r.cmd.Args = append(r.cmd.Args, r.args[2:]...)
-	return r.srv.guardLockout(&r.cmd, names, nil)
+	r.Cmd.Args = append(r.Cmd.Args, r.Args[2:]...)
+	return s.guardLockout(&r.Cmd, names, nil)
 }
 
 const errUsersChanged = "TRYAGAIN users are being modified concurrently"
 
-func tellDelUser(_ *Server, w *wire.Writer, res statemachine.Result, _ *slot) {
+func replyDelUser(_ *command.Env, w *wire.Writer, res statemachine.Result, _ uint64) {
 	if res.Kind == statemachine.ResultNil {
 		w.Error(errUsersChanged)
 		return
 	}
-	tellResult(w, res)
+	command.WriteResult(w, res)
 }
 
 // guardLockout returns an error reply if a change of users would leave no administrator. Otherwise it makes the
@@ -114,31 +142,31 @@ func (s *Server) guardLockout(change *statemachine.Command, removed []string, ad
 func aclDryRun(c *conn, args [][]byte) {
 	u := c.srv.access.Now().Find(string(args[2]))
 	if u == nil {
-		c.w.Error("ERR User '" + clip(args[2], 128) + "' not found")
+		c.w.Error("ERR User '" + command.Clip(args[2], 128) + "' not found")
 		return
 	}
 	cmd, _ := c.srv.table.lookup(args[3:])
 	if cmd == nil {
 		if found := c.srv.table.find(args[3]); found != nil {
-			c.w.Error(arityText(found))
+			c.w.Error(found.ArityError())
 			return
 		}
-		c.w.Error("ERR Command '" + clip(args[3], 128) + "' not found")
+		c.w.Error("ERR Command '" + command.Clip(args[3], 128) + "' not found")
 		return
 	}
-	if !u.Full() && !u.Allows(cmd.fullName()) {
-		c.w.BulkString("This user has no permissions to run the '" + cmd.fullName() + "' command")
+	if !u.Full() && !u.Allows(cmd.FullName()) {
+		c.w.BulkString("This user has no permissions to run the '" + cmd.FullName() + "' command")
 		return
 	}
 	refused := ""
-	cmd.eachKey(args[3:], func(i int, use keyUse) bool {
-		if !u.Key(args[3+i], use.need()) {
-			refused = "This user has no permissions to access the '" + clip(args[3+i], 128) + "' key"
+	cmd.EachKey(args[3:], func(i int, use command.KeyUse) bool {
+		if !u.Key(args[3+i], use.Need()) {
+			refused = "This user has no permissions to access the '" + command.Clip(args[3+i], 128) + "' key"
 		}
 		return refused == ""
 	})
 	if refused == "" && may(u, cmd, args[3:]) != "" {
-		refused = "This user has no permissions to access the '" + clip(cmd.channels(args[3:])[0], 128) + "' channel"
+		refused = "This user has no permissions to access the '" + command.Clip(cmd.Channels(args[3:])[0], 128) + "' channel"
 	}
 	if refused != "" {
 		c.w.BulkString(refused)
@@ -165,8 +193,8 @@ func aclNoFile(c *conn, _ [][]byte) {
 	c.w.Error("ERR This node has no ACL file: users are stored durably in the replicated log")
 }
 
-func parseUsers(r *request) string {
-	r.cmd.Op = statemachine.OpUsers
+func parseUsers(r *command.Request) string {
+	r.Cmd.Op = statemachine.OpUsers
 	return ""
 }
 
@@ -181,8 +209,8 @@ func (s *Server) usersOf(res statemachine.Result) []*access.User {
 	return s.access.Read(list).List()
 }
 
-func tellUsers(text func(u *access.User) string) func(*Server, *wire.Writer, statemachine.Result, *slot) {
-	return func(s *Server, w *wire.Writer, res statemachine.Result, _ *slot) {
+func (s *Server) replyUsers(text func(u *access.User) string) command.Replier {
+	return func(_ *command.Env, w *wire.Writer, res statemachine.Result, _ uint64) {
 		users := s.usersOf(res)
 		w.Array(len(users))
 		for _, u := range users {
@@ -191,30 +219,30 @@ func tellUsers(text func(u *access.User) string) func(*Server, *wire.Writer, sta
 	}
 }
 
-func parseGetUser(r *request) string {
-	r.cmd.Op = statemachine.OpUsers
-	r.cmd.Args = append(r.cmd.Args, r.args[2])
-	if string(r.args[2]) == access.DefaultUser {
-		r.aux = 1
+func parseGetUser(r *command.Request) string {
+	r.Cmd.Op = statemachine.OpUsers
+	r.Cmd.Args = append(r.Cmd.Args, r.Args[2])
+	if string(r.Args[2]) == access.DefaultUser {
+		r.Aux = 1
 	}
 	return ""
 }
 
-func tellGetUser(s *Server, w *wire.Writer, res statemachine.Result, sl *slot) {
-	if len(res.Array) == 0 && sl.aux == 0 {
+func (s *Server) replyGetUser(_ *command.Env, w *wire.Writer, res statemachine.Result, aux uint64) {
+	if len(res.Array) == 0 && aux == 0 {
 		w.Null()
 		return
 	}
 	// Besides the one that was asked for there is always default.
 	var u *access.User
 	for _, u = range s.usersOf(res) {
-		if (u.Name() == access.DefaultUser) == (sl.aux == 1) {
+		if (u.Name() == access.DefaultUser) == (aux == 1) {
 			break
 		}
 	}
 	w.Map(6)
 	w.BulkString("flags")
-	statuses(w, u.Flags())
+	command.WriteStatuses(w, u.Flags())
 	w.BulkString("passwords")
 	w.Array(len(u.Passwords()))
 	for _, p := range u.Passwords() {
@@ -304,7 +332,7 @@ func (c *conn) authenticate(name, password []byte) bool {
 	case errors.Is(err, access.ErrTooManyTries):
 		c.w.Error("BUSY " + err.Error())
 	case errors.Is(err, access.ErrWrongPassword):
-		c.srv.denied.addAuth(c, clip(name, 128))
+		c.srv.denied.addAuth(c, command.Clip(name, 128))
 		c.w.Error("WRONGPASS " + err.Error())
 	default:
 		c.w.Error("TRYAGAIN " + err.Error())
@@ -329,21 +357,21 @@ type denial struct {
 // maxDenied is Redis's acllog-max-len.
 const maxDenied = 128
 
-func (d *denied) add(c *conn, cmd *command, args [][]byte, text string) {
+func (d *denied) add(c *conn, cmd *row, args [][]byte, text string) {
 	if c.user == nil {
 		return // Redis keeps none of these either
 	}
-	e := denial{reason: "command", object: cmd.fullName(), user: c.user.Name()}
+	e := denial{reason: "command", object: cmd.FullName(), user: c.user.Name()}
 	switch text {
 	case errNoKey:
 		e.reason = "key"
-		cmd.eachKey(args, func(i int, use keyUse) bool {
-			e.object = clip(args[i], 128)
-			return c.user.Key(args[i], use.need())
+		cmd.EachKey(args, func(i int, use command.KeyUse) bool {
+			e.object = command.Clip(args[i], 128)
+			return c.user.Key(args[i], use.Need())
 		})
 	case errNoChannel:
 		e.reason = "channel"
-		e.object = clip(cmd.channels(args)[0], 128)
+		e.object = command.Clip(cmd.Channels(args)[0], 128)
 	}
 	d.put(c, e)
 }
@@ -369,7 +397,7 @@ func aclLog(c *conn, args [][]byte) {
 	d := &c.srv.denied
 	count := int64(10)
 	switch {
-	case len(args) == 3 && is(args[2], "reset"):
+	case len(args) == 3 && command.Is(args[2], "reset"):
 		d.mu.Lock()
 		d.list = nil
 		d.mu.Unlock()
@@ -378,12 +406,12 @@ func aclLog(c *conn, args [][]byte) {
 	case len(args) == 3:
 		n, ok := wire.ParseInt(args[2])
 		if !ok {
-			c.w.Error(errInteger)
+			c.w.Error(command.ErrInteger)
 			return
 		}
 		count = max(n, 0)
 	case len(args) > 3:
-		c.w.Error(arityText(c.srv.table.byName["acl|log"]))
+		c.w.Error(c.srv.table.byName["acl|log"].ArityError())
 		return
 	}
 	d.mu.Lock()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/raft"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -20,13 +21,10 @@ const auditMessage = "audit"
 const auditCommandBytes = 512
 
 // A script runs on the leader, but only the client's node knows the client. The leader therefore puts the script's
-// fAudit commands in front of its reply, as a RESP3 attribute that nodes below auditLevel would not remove.
-const (
-	auditAttribute = "|1\r\n+audit\r\n+"
-	auditLevel     = 5
-)
+// Audit commands in front of its reply, as a RESP3 attribute that nodes below auditLevel would not remove.
+const auditLevel = 5
 
-// auditRecord is a request with fAudit commands or scripts that waits for its log index.
+// auditRecord is a request with Audit commands or scripts that waits for its log index.
 type auditRecord struct {
 	log      *slog.Logger
 	user     string
@@ -40,8 +38,8 @@ func (c *conn) newAudit() *auditRecord {
 	return &auditRecord{log: c.srv.cfg.Log, user: c.user.Name(), client: c.nc.RemoteAddr()}
 }
 
-func (a *auditRecord) write(command string, attrs ...any) {
-	a.log.Info(auditMessage, append([]any{"user", a.user, "client", a.client.String(), "command", command}, attrs...)...)
+func (a *auditRecord) write(text string, attrs ...any) {
+	a.log.Info(auditMessage, append([]any{"user", a.user, "client", a.client.String(), "command", text}, attrs...)...)
 }
 
 func auditText(args [][]byte) string {
@@ -52,22 +50,22 @@ func auditText(args [][]byte) string {
 		}
 		text = append(text, a...)
 	}
-	return clip(text, auditCommandBytes)
+	return command.Clip(text, auditCommandBytes)
 }
 
 func joinAudit(commands []string) string {
-	return clip([]byte(strings.Join(commands, "; ")), auditCommandBytes)
+	return command.Clip([]byte(strings.Join(commands, "; ")), auditCommandBytes)
 }
 
-// auditLater adds a script or a command with fAudit to the record of the next request to the node.
-func (c *conn) auditLater(cmd *command, args [][]byte) {
-	if cmd.flags&(fAudit|fScript) == 0 {
+// auditLater adds a script or a command with Audit to the record of the next request to the node.
+func (c *conn) auditLater(cmd *command.Spec, args [][]byte) {
+	if cmd.Flags&(command.Audit|command.Script) == 0 {
 		return
 	}
 	if c.audit == nil {
 		c.audit = c.newAudit()
 	}
-	if cmd.flags&fScript != 0 {
+	if cmd.Flags&command.Script != 0 {
 		c.audit.script = true
 	} else {
 		c.audit.commands = append(c.audit.commands, auditText(args))
@@ -76,7 +74,7 @@ func (c *conn) auditLater(cmd *command, args [][]byte) {
 
 // auditQueued is auditLater for the command at a position of a transaction's results.
 func (c *conn) auditQueued(q queued, position int) {
-	if c.auditLater(q.cmd, q.args); q.cmd.flags&fScript != 0 {
+	if c.auditLater(&q.cmd.Spec, q.args); q.cmd.Flags&command.Script != 0 {
 		c.audit.scripts = append(c.audit.scripts, position)
 	}
 }
@@ -114,7 +112,7 @@ func (l *auditLine) flush() {
 
 // add is auditRecord.finish for one of several replies. flush must follow the last.
 func (l *auditLine) add(a *auditRecord, rep *node.Reply) {
-	if a == nil || rep.Outcome == node.NotApplied || a.commands == nil && !bytes.Contains(rep.Result, []byte(auditAttribute)) {
+	if a == nil || rep.Outcome == node.NotApplied || a.commands == nil && !bytes.Contains(rep.Result, []byte(command.AuditAttribute)) {
 		return
 	}
 	if rep.Outcome != node.Applied {
@@ -144,18 +142,9 @@ func (l *auditLine) add(a *auditRecord, rep *node.Reply) {
 }
 
 func (a *auditRecord) addScript(res statemachine.Result) {
-	if commands, _ := cutAudit(res.Bytes); commands != nil {
+	if commands, _ := command.CutAudit(res.Bytes); commands != nil {
 		a.commands = append(a.commands, "script: "+string(commands))
 	}
-}
-
-// cutAudit splits a script's result into its fAudit commands, if any, and its reply.
-func cutAudit(result []byte) (commands, reply []byte) {
-	reply, ok := bytes.CutPrefix(result, []byte(auditAttribute))
-	if ok {
-		commands, reply, _ = bytes.Cut(reply, []byte("\r\n"))
-	}
-	return commands, reply
 }
 
 // withAudit returns the result of a script with this reply.
@@ -166,11 +155,11 @@ func (h *host) withAudit(reply []byte) []byte {
 	commands := joinAudit(h.audited) // they succeeded, so their arguments hold no line break
 	h.audited = nil
 	// This line remains if the result never reaches the client's node.
-	h.s.srv.cfg.Log.Info("a script called audited commands", "user", h.user.Name(), "command", commands)
+	h.s.cfg.Log.Info("a script called audited commands", "user", h.user.Name(), "command", commands)
 	if h.s.machine.Level() < auditLevel {
 		return reply
 	}
-	return append([]byte(auditAttribute+commands+"\r\n"), reply...)
+	return append([]byte(command.AuditAttribute+commands+"\r\n"), reply...)
 }
 
 // auditAt logs a change that a local handler made. args must hold no secret.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/node"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 )
 
 // buffers accounts for the memory of all connections together, and applies backpressure:
@@ -172,7 +173,7 @@ func (c *conn) awaitBuffers() bool {
 		held += c.multi.bytes + len(c.multi.list)*queuedRoom
 	}
 	if c.input > held {
-		c.req = request{srv: c.srv} // its arguments would pin the buffer of a large request
+		c.req = command.Request{} // its arguments would pin the buffer of a large request
 	}
 	c.chargeInput(held)
 	c.trimSpare()
@@ -206,7 +207,7 @@ func (c *conn) trimSpare() {
 	}
 	b.charge(&b.spare, &c.spare, 0)
 	c.rd.Shrink()
-	c.slots, c.batch, c.req = nil, nil, request{srv: c.srv}
+	c.slots, c.batch, c.req = nil, nil, command.Request{}
 	c.ring.mu.Lock()
 	defer c.ring.mu.Unlock()
 	c.ring.usage.lean = true

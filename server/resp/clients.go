@@ -12,46 +12,69 @@ import (
 
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/access"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 )
 
 func init() { register(clientCommands) }
 
 // clientCommands are about connections: this one, and those of others.
-func clientCommands() []command {
+func clientCommands(*Server) []row {
 	onOff := func(c *conn, args [][]byte) {
-		if !is(args[2], "on") && !is(args[2], "off") {
-			c.w.Error(errSyntax)
+		if !command.Is(args[2], "on") && !command.Is(args[2], "off") {
+			c.w.Error(command.ErrSyntax)
 			return
 		}
 		c.w.Status("OK")
 	}
-	return []command{
-		{name: "client", arity: -2, group: "connection", since: "2.4.0", cost: "O(1)", summary: "Inspect and manage connections", subs: slices.Concat(trackingCommands(), pauseCommands(), []*command{
-			{name: "getname", arity: 2, flags: fLocal | fLoading | fNoScript, since: "2.6.9", cost: "O(1)", summary: "Get the name of the connection", local: getName},
-			{name: "getredir", arity: 2, flags: fLocal | fLoading | fNoScript, since: "6.0.0", cost: "O(1)", summary: "Return 0 with tracking and -1 without: invalidations are never redirected", local: func(c *conn, _ [][]byte) {
-				if c.track.on {
-					c.w.Int(0)
-					return
-				}
-				c.w.Int(-1)
-			}},
-			{name: "id", arity: 2, flags: fLocal | fLoading | fNoScript, since: "5.0.0", cost: "O(1)", summary: "Get the ID of the connection", local: func(c *conn, _ [][]byte) { c.w.Int(int64(c.id)) }},
-			{name: "info", arity: 2, flags: fLocal | fLoading | fNoScript, since: "6.2.0", cost: "O(1)", summary: "Describe the connection", local: func(c *conn, _ [][]byte) {
+	return []row{
+		{Spec: command.Spec{Name: "client", Arity: -2, Group: "connection", Since: "2.4.0", Cost: "O(1)",
+			Summary: "Inspect and manage connections"}, subs: slices.Concat(trackingCommands(), pauseCommands(), []*row{
+			{Spec: command.Spec{Name: "getname", Arity: 2, Flags: command.Local | command.Loading | command.NoScript,
+				Since: "2.6.9", Cost: "O(1)", Summary: "Get the name of the connection"}, local: getName},
+			{Spec: command.Spec{Name: "getredir", Arity: 2, Flags: command.Local | command.Loading | command.NoScript,
+				Since: "6.0.0", Cost: "O(1)",
+				Summary: "Return 0 with tracking and -1 without: invalidations are never redirected"},
+				local: func(c *conn, _ [][]byte) {
+					if c.track.on {
+						c.w.Int(0)
+						return
+					}
+					c.w.Int(-1)
+				}},
+			{Spec: command.Spec{Name: "id", Arity: 2, Flags: command.Local | command.Loading | command.NoScript,
+				Since: "5.0.0", Cost: "O(1)", Summary: "Get the ID of the connection"},
+				local: func(c *conn, _ [][]byte) { c.w.Int(int64(c.id)) }},
+			{Spec: command.Spec{Name: "info", Arity: 2, Flags: command.Local | command.Loading | command.NoScript,
+				Since: "6.2.0", Cost: "O(1)", Summary: "Describe the connection"}, local: func(c *conn, _ [][]byte) {
 				c.share()
 				c.w.Verbatim(c.describe())
 			}},
-			{name: "kill", arity: -3, flags: fLocal | fAdmin | fLoading | fNoScript, since: "2.4.0", cost: "O(n) in the connections",
-				syntax:  "ip:port | [ID client-id] [TYPE NORMAL|PUBSUB|MASTER|REPLICA] [USER username] [ADDR ip:port] [LADDR ip:port] [MAXAGE seconds] [SKIPME yes|no]",
-				summary: "Close connections of this node", local: clientKill},
-			{name: "list", arity: -2, flags: fLocal | fAdmin | fLoading | fNoScript, since: "2.4.0", cost: "O(n) in the connections", syntax: "[TYPE NORMAL|PUBSUB|MASTER|REPLICA] [ID client-id [client-id ...]]",
-				summary: "List the connections of this node", local: clientList},
-			{name: "no-evict", arity: 3, flags: fLocal | fAdmin | fLoading | fNoScript, since: "7.0.0", cost: "O(1)", syntax: "ON | OFF", summary: "Accepted and ignored: clients are never evicted", local: onOff},
-			{name: "no-touch", arity: 3, flags: fLocal | fLoading | fNoScript, since: "7.2.0", cost: "O(1)", syntax: "ON | OFF", summary: "Accepted and ignored", local: onOff},
-			{name: "reply", arity: 3, flags: fLocal | fLoading | fNoScript, since: "3.2.0", cost: "O(1)", syntax: "ON | OFF | SKIP", summary: "Turn replies on or off, or skip the next one", local: clientReply},
-			{name: "setinfo", arity: 4, flags: fLocal | fLoading | fNoScript, since: "7.2.0", cost: "O(1)", syntax: "LIB-NAME name | LIB-VER version", summary: "Name the client library", local: setInfo},
-			{name: "setname", arity: 3, flags: fLocal | fLoading | fNoScript, since: "2.6.9", cost: "O(1)", syntax: "name", summary: "Name the connection", local: setName},
-			{name: "unblock", arity: -3, flags: fLocal | fAdmin | fLoading | fNoScript, since: "5.0.0", cost: "O(1)", syntax: "client-id [TIMEOUT | ERROR]", summary: "Unblock a client of this node with a timeout or an error", local: clientUnblock},
-			helpCommand(),
+			{Spec: command.Spec{Name: "kill", Arity: -3,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "2.4.0",
+				Cost:    "O(n) in the connections",
+				Syntax:  "ip:port | [ID client-id] [TYPE NORMAL|PUBSUB|MASTER|REPLICA] [USER username] [ADDR ip:port] [LADDR ip:port] [MAXAGE seconds] [SKIPME yes|no]",
+				Summary: "Close connections of this node"}, local: clientKill},
+			{Spec: command.Spec{Name: "list", Arity: -2,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "2.4.0",
+				Cost: "O(n) in the connections", Syntax: "[TYPE NORMAL|PUBSUB|MASTER|REPLICA] [ID client-id [client-id ...]]",
+				Summary: "List the connections of this node"}, local: clientList},
+			{Spec: command.Spec{Name: "no-evict", Arity: 3,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "7.0.0", Cost: "O(1)",
+				Syntax: "ON | OFF", Summary: "Accepted and ignored: clients are never evicted"}, local: onOff},
+			{Spec: command.Spec{Name: "no-touch", Arity: 3, Flags: command.Local | command.Loading | command.NoScript,
+				Since: "7.2.0", Cost: "O(1)", Syntax: "ON | OFF", Summary: "Accepted and ignored"}, local: onOff},
+			{Spec: command.Spec{Name: "reply", Arity: 3, Flags: command.Local | command.Loading | command.NoScript,
+				Since: "3.2.0", Cost: "O(1)", Syntax: "ON | OFF | SKIP",
+				Summary: "Turn replies on or off, or skip the next one"}, local: clientReply},
+			{Spec: command.Spec{Name: "setinfo", Arity: 4, Flags: command.Local | command.Loading | command.NoScript,
+				Since: "7.2.0", Cost: "O(1)", Syntax: "LIB-NAME name | LIB-VER version", Summary: "Name the client library"},
+				local: setInfo},
+			{Spec: command.Spec{Name: "setname", Arity: 3, Flags: command.Local | command.Loading | command.NoScript,
+				Since: "2.6.9", Cost: "O(1)", Syntax: "name", Summary: "Name the connection"}, local: setName},
+			{Spec: command.Spec{Name: "unblock", Arity: -3,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "5.0.0", Cost: "O(1)",
+				Syntax: "client-id [TIMEOUT | ERROR]", Summary: "Unblock a client of this node with a timeout or an error"},
+				local: clientUnblock},
 		})},
 	}
 }
@@ -59,7 +82,7 @@ func clientCommands() []command {
 // shared is what other goroutines may know of a connection.
 type shared struct {
 	user  atomic.Pointer[access.User] // nil: not authenticated
-	cmd   atomic.Pointer[command]     // the newest one
+	cmd   atomic.Pointer[row]         // the newest one
 	at    atomic.Int64                // of the newest batch of requests, in nanoseconds since the Unix epoch
 	proto atomic.Int32
 	stale atomic.Bool
@@ -118,17 +141,17 @@ func (m *mute) take() bool {
 
 func clientReply(c *conn, args [][]byte) {
 	switch {
-	case is(args[2], "on"):
+	case command.Is(args[2], "on"):
 		c.mute = mute{}
 		c.w.Status("OK")
-	case is(args[2], "off"):
+	case command.Is(args[2], "off"):
 		c.mute = mute{off: true}
-	case is(args[2], "skip"):
+	case command.Is(args[2], "skip"):
 		if !c.mute.off {
 			c.mute.skip = 2
 		}
 	default:
-		c.w.Error(errSyntax)
+		c.w.Error(command.ErrSyntax)
 	}
 }
 
@@ -137,7 +160,7 @@ func setName(c *conn, args [][]byte) {
 		c.w.Error(errName)
 		return
 	}
-	c.shared.setName(clip(args[2], maxName))
+	c.shared.setName(command.Clip(args[2], maxName))
 	c.w.Status("OK")
 }
 
@@ -155,12 +178,12 @@ func getName(c *conn, _ [][]byte) {
 func setInfo(c *conn, args [][]byte) {
 	var field *string
 	switch {
-	case is(args[2], "lib-name"):
+	case command.Is(args[2], "lib-name"):
 		field = &c.shared.libName
-	case is(args[2], "lib-ver"):
+	case command.Is(args[2], "lib-ver"):
 		field = &c.shared.libVer
 	default:
-		c.w.Error("ERR Unrecognized option '" + clip(args[2], 128) + "'")
+		c.w.Error("ERR Unrecognized option '" + command.Clip(args[2], 128) + "'")
 		return
 	}
 	if !validName(args[3]) {
@@ -168,7 +191,7 @@ func setInfo(c *conn, args [][]byte) {
 		return
 	}
 	c.shared.mu.Lock()
-	*field = clip(args[3], maxName)
+	*field = command.Clip(args[3], maxName)
 	c.shared.mu.Unlock()
 	c.w.Status("OK")
 }
@@ -194,7 +217,7 @@ func (c *conn) describe() string {
 		flags = "P"
 	}
 	if last := c.shared.cmd.Load(); last != nil {
-		cmd = last.fullName()
+		cmd = last.FullName()
 	}
 	if u := c.shared.user.Load(); u != nil {
 		user = u.Name()
@@ -235,11 +258,11 @@ func (s *Server) connections() []*conn {
 // ofType tells whether a connection is of a type of CLIENT LIST; ok is false if there is no such type.
 func (c *conn) ofType(t []byte) (match, ok bool) {
 	switch {
-	case is(t, "normal"):
+	case command.Is(t, "normal"):
 		return !c.shared.subscriber(), true
-	case is(t, "pubsub"):
+	case command.Is(t, "pubsub"):
 		return c.shared.subscriber(), true
-	case is(t, "master"), is(t, "replica"), is(t, "slave"):
+	case command.Is(t, "master"), command.Is(t, "replica"), command.Is(t, "slave"):
 		return false, true
 	}
 	return false, false
@@ -249,13 +272,13 @@ func clientList(c *conn, args [][]byte) {
 	keep := func(*conn) bool { return true }
 	switch {
 	case len(args) == 2:
-	case len(args) == 4 && is(args[2], "type"):
+	case len(args) == 4 && command.Is(args[2], "type"):
 		if _, ok := c.ofType(args[3]); !ok {
-			c.w.Error("ERR Unknown client type '" + clip(args[3], 128) + "'")
+			c.w.Error("ERR Unknown client type '" + command.Clip(args[3], 128) + "'")
 			return
 		}
 		keep = func(o *conn) bool { match, _ := o.ofType(args[3]); return match }
-	case len(args) > 3 && is(args[2], "id"):
+	case len(args) > 3 && command.Is(args[2], "id"):
 		ids := make(map[int64]bool)
 		for _, a := range args[3:] {
 			id, ok := wire.ParseInt(a)
@@ -267,7 +290,7 @@ func clientList(c *conn, args [][]byte) {
 		}
 		keep = func(o *conn) bool { return ids[int64(o.id)] }
 	default:
-		c.w.Error(errSyntax)
+		c.w.Error(command.ErrSyntax)
 		return
 	}
 	c.share()
@@ -296,45 +319,45 @@ func clientKill(c *conn, args [][]byte) {
 	skipMe := true
 	for i := 2; i < len(args); i += 2 {
 		if i+1 == len(args) {
-			c.w.Error(errSyntax)
+			c.w.Error(command.ErrSyntax)
 			return
 		}
 		v := string(args[i+1])
 		switch {
-		case is(args[i], "id"):
+		case command.Is(args[i], "id"):
 			id, ok := wire.ParseInt(args[i+1])
 			if !ok || id < 1 {
 				c.w.Error("ERR client-id should be greater than 0")
 				return
 			}
 			filters = append(filters, func(o *conn) bool { return o.id == uint64(id) })
-		case is(args[i], "type"):
+		case command.Is(args[i], "type"):
 			if _, ok := c.ofType(args[i+1]); !ok {
-				c.w.Error("ERR Unknown client type '" + clip(args[i+1], 128) + "'")
+				c.w.Error("ERR Unknown client type '" + command.Clip(args[i+1], 128) + "'")
 				return
 			}
 			filters = append(filters, func(o *conn) bool { match, _ := o.ofType([]byte(v)); return match })
-		case is(args[i], "user"):
+		case command.Is(args[i], "user"):
 			if c.srv.access.Now().Find(v) == nil {
-				c.w.Error("ERR No such user '" + clip(args[i+1], 128) + "'")
+				c.w.Error("ERR No such user '" + command.Clip(args[i+1], 128) + "'")
 				return
 			}
 			filters = append(filters, func(o *conn) bool { u := o.shared.user.Load(); return u != nil && u.Name() == v })
-		case is(args[i], "maxage"):
+		case command.Is(args[i], "maxage"):
 			age, ok := wire.ParseInt(args[i+1])
 			if !ok || age < 1 {
 				c.w.Error("ERR maxage should be greater than 0")
 				return
 			}
 			filters = append(filters, func(o *conn) bool { return int64(time.Since(o.since)/time.Second) >= age })
-		case is(args[i], "addr"):
+		case command.Is(args[i], "addr"):
 			filters = append(filters, func(o *conn) bool { return o.remote() == v })
-		case is(args[i], "laddr"):
+		case command.Is(args[i], "laddr"):
 			filters = append(filters, func(o *conn) bool { return o.nc.LocalAddr().String() == v })
-		case is(args[i], "skipme") && (is(args[i+1], "yes") || is(args[i+1], "no")):
-			skipMe = is(args[i+1], "yes")
+		case command.Is(args[i], "skipme") && (command.Is(args[i+1], "yes") || command.Is(args[i+1], "no")):
+			skipMe = command.Is(args[i+1], "yes")
 		default:
-			c.w.Error(errSyntax)
+			c.w.Error(command.ErrSyntax)
 			return
 		}
 	}

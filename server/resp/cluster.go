@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -18,17 +19,28 @@ import (
 func init() { register(clusterCommands) }
 
 // clusterCommands are what such clients ask.
-func clusterCommands() []command {
-	return []command{
-		{name: "cluster", arity: -2, group: "cluster", since: "3.0.0", cost: "O(n) in the members", summary: "Redis Cluster discovery: one shard owns all slots", subs: []*command{
-			{name: "countkeysinslot", arity: 3, flags: fRead | fNoData | fAnyNode, since: "3.0.0", cost: "O(1)", syntax: "slot", summary: "Count keys; all are reported under slot 0", parse: parseCountKeys, tell: tellCountKeys},
-			{name: "info", arity: 2, flags: fLocal | fLoading, since: "3.0.0", cost: "O(n) in the members", summary: "Describe the cluster", local: clusterInfo},
-			{name: "keyslot", arity: 3, flags: fLocal | fLoading, since: "3.0.0", cost: "O(n) in the key", syntax: "key", summary: "Get the hash slot of a key", local: func(c *conn, args [][]byte) { c.w.Int(int64(slotOf(args[2]))) }},
-			{name: "myid", arity: 2, flags: fLocal | fLoading, since: "3.0.0", cost: "O(1)", summary: "Get this node's id", local: func(c *conn, _ [][]byte) { c.w.BulkString(clusterID(c.srv.backend.Status().ID)) }},
-			{name: "nodes", arity: 2, flags: fLocal | fLoading, since: "3.0.0", cost: "O(n) in the members", summary: "List the members", local: clusterNodes},
-			{name: "shards", arity: 2, flags: fLocal | fLoading, since: "7.0.0", cost: "O(n) in the members", summary: "List the one shard", local: clusterShards},
-			{name: "slots", arity: 2, flags: fLocal | fLoading, since: "3.0.0", cost: "O(n) in the members", summary: "List the slot range with the leader and its followers", local: clusterSlots},
-			helpCommand(),
+func clusterCommands(*Server) []row {
+	return []row{
+		{Spec: command.Spec{Name: "cluster", Arity: -2, Group: "cluster", Since: "3.0.0", Cost: "O(n) in the members",
+			Summary: "Redis Cluster discovery: one shard owns all slots"}, subs: []*row{
+			{Spec: command.Spec{Name: "countkeysinslot", Arity: 3, Flags: command.Read | command.NoData | command.AnyNode,
+				Since: "3.0.0", Cost: "O(1)", Syntax: "slot", Summary: "Count keys; all are reported under slot 0",
+				Parse: parseCountKeys, Reply: replyCountKeys}},
+			{Spec: command.Spec{Name: "info", Arity: 2, Flags: command.Local | command.Loading, Since: "3.0.0",
+				Cost: "O(n) in the members", Summary: "Describe the cluster"}, answer: clusterInfo},
+			{Spec: command.Spec{Name: "keyslot", Arity: 3, Flags: command.Local | command.Loading, Since: "3.0.0",
+				Cost: "O(n) in the key", Syntax: "key", Summary: "Get the hash slot of a key"},
+				answer: func(_ *Server, w *wire.Writer, args [][]byte) { w.Int(int64(slotOf(args[2]))) }},
+			{Spec: command.Spec{Name: "myid", Arity: 2, Flags: command.Local | command.Loading, Since: "3.0.0", Cost: "O(1)",
+				Summary: "Get this node's id"},
+				answer: func(s *Server, w *wire.Writer, _ [][]byte) { w.BulkString(clusterID(s.backend.Status().ID)) }},
+			{Spec: command.Spec{Name: "nodes", Arity: 2, Flags: command.Local | command.Loading, Since: "3.0.0",
+				Cost: "O(n) in the members", Summary: "List the members"}, answer: clusterNodes},
+			{Spec: command.Spec{Name: "shards", Arity: 2, Flags: command.Local | command.Loading, Since: "7.0.0",
+				Cost: "O(n) in the members", Summary: "List the one shard"}, answer: clusterShards},
+			{Spec: command.Spec{Name: "slots", Arity: 2, Flags: command.Local | command.Loading, Since: "3.0.0",
+				Cost: "O(n) in the members", Summary: "List the slot range with the leader and its followers"},
+				answer: clusterSlots},
 		}},
 	}
 }
@@ -104,41 +116,41 @@ func inOrder(st *node.Status) (list []node.MemberStatus, led bool) {
 	return list, led
 }
 
-func clusterSlots(c *conn, _ [][]byte) {
-	st := c.srv.backend.Status()
+func clusterSlots(s *Server, w *wire.Writer, _ [][]byte) {
+	st := s.backend.Status()
 	list, led := inOrder(&st)
 	if !led {
-		c.w.Array(0) // clients ask again, or another node
+		w.Array(0) // clients ask again, or another node
 		return
 	}
 	// Like Redis, without those that can't be reached: clients would try them.
-	list = slices.DeleteFunc(list, func(m node.MemberStatus) bool { return !c.srv.answers(&st, &m) })
-	c.w.Array(1)
-	c.w.Array(2 + len(list))
-	c.w.Int(0)
-	c.w.Int(hashSlots - 1)
+	list = slices.DeleteFunc(list, func(m node.MemberStatus) bool { return !s.answers(&st, &m) })
+	w.Array(1)
+	w.Array(2 + len(list))
+	w.Int(0)
+	w.Int(hashSlots - 1)
 	for _, m := range list {
 		host, port := splitAddr(m.Client)
 		n, _ := strconv.Atoi(port)
-		c.w.Array(4)
-		c.w.BulkString(host)
-		c.w.Int(int64(n))
-		c.w.BulkString(clusterID(m.ID))
-		c.w.Array(0)
+		w.Array(4)
+		w.BulkString(host)
+		w.Int(int64(n))
+		w.BulkString(clusterID(m.ID))
+		w.Array(0)
 	}
 }
 
-func clusterShards(c *conn, _ [][]byte) {
-	st := c.srv.backend.Status()
+func clusterShards(s *Server, w *wire.Writer, _ [][]byte) {
+	st := s.backend.Status()
 	list, led := inOrder(&st)
-	c.w.Array(1)
-	c.w.Map(2)
-	c.w.BulkString("slots")
-	c.w.Array(2)
-	c.w.Int(0)
-	c.w.Int(hashSlots - 1)
-	c.w.BulkString("nodes")
-	c.w.Array(len(list))
+	w.Array(1)
+	w.Map(2)
+	w.BulkString("slots")
+	w.Array(2)
+	w.Int(0)
+	w.Int(hashSlots - 1)
+	w.BulkString("nodes")
+	w.Array(len(list))
 	for i, m := range list {
 		host, port := splitAddr(m.Client)
 		n, _ := strconv.Atoi(port)
@@ -149,24 +161,24 @@ func clusterShards(c *conn, _ [][]byte) {
 		if m.ID == st.ID {
 			offset = st.AppliedIndex
 		}
-		c.w.Map(7)
-		c.w.BulkString("id")
-		c.w.BulkString(clusterID(m.ID))
-		c.w.BulkString(portName(c.srv))
-		c.w.Int(int64(n))
-		c.w.BulkString("ip")
-		c.w.BulkString(host)
-		c.w.BulkString("endpoint")
-		c.w.BulkString(host)
-		c.w.BulkString("role")
-		c.w.BulkString(role)
-		c.w.BulkString("replication-offset")
-		c.w.Int(int64(offset))
-		c.w.BulkString("health")
-		if c.srv.answers(&st, &m) {
-			c.w.BulkString("online")
+		w.Map(7)
+		w.BulkString("id")
+		w.BulkString(clusterID(m.ID))
+		w.BulkString(portName(s))
+		w.Int(int64(n))
+		w.BulkString("ip")
+		w.BulkString(host)
+		w.BulkString("endpoint")
+		w.BulkString(host)
+		w.BulkString("role")
+		w.BulkString(role)
+		w.BulkString("replication-offset")
+		w.Int(int64(offset))
+		w.BulkString("health")
+		if s.answers(&st, &m) {
+			w.BulkString("online")
 		} else {
-			c.w.BulkString("fail")
+			w.BulkString("fail")
 		}
 	}
 }
@@ -178,8 +190,8 @@ func portName(s *Server) string {
 	return "port"
 }
 
-func clusterNodes(c *conn, _ [][]byte) {
-	st := c.srv.backend.Status()
+func clusterNodes(s *Server, w *wire.Writer, _ [][]byte) {
+	st := s.backend.Status()
 	list, led := inOrder(&st)
 	var b strings.Builder
 	for i, m := range list {
@@ -194,17 +206,17 @@ func clusterNodes(c *conn, _ [][]byte) {
 			flags = "myself," + flags
 		}
 		link := "connected"
-		if !c.srv.answers(&st, &m) {
+		if !s.answers(&st, &m) {
 			flags, link = flags+",fail", "disconnected"
 		}
 		_, peer := splitAddr(m.Peer)
 		fmt.Fprintf(&b, "%s %s@%s %s %s 0 0 %d %s%s\n", clusterID(m.ID), joined(m.Client), peer, flags, master, st.Term, link, slots)
 	}
-	c.w.Verbatim(b.String())
+	w.Verbatim(b.String())
 }
 
-func clusterInfo(c *conn, _ [][]byte) {
-	st := c.srv.backend.Status()
+func clusterInfo(s *Server, w *wire.Writer, _ [][]byte) {
+	st := s.backend.Status()
 	_, led := inOrder(&st)
 	state, ok := "fail", 0
 	if led {
@@ -220,20 +232,20 @@ func clusterInfo(c *conn, _ [][]byte) {
 	} {
 		fmt.Fprintf(&b, "%s:%v\r\n", kv.key, kv.value)
 	}
-	c.w.Verbatim(b.String())
+	w.Verbatim(b.String())
 }
 
-func parseCountKeys(r *request) string {
-	n, ok := wire.ParseInt(r.args[2])
+func parseCountKeys(r *command.Request) string {
+	n, ok := wire.ParseInt(r.Args[2])
 	if !ok || n < 0 || n >= hashSlots {
 		return "ERR Invalid or out of range slot"
 	}
-	r.cmd.Op, r.aux = statemachine.OpDBSize, uint64(n)
+	r.Cmd.Op, r.Aux = statemachine.OpDBSize, uint64(n)
 	return ""
 }
 
-func tellCountKeys(_ *Server, w *wire.Writer, res statemachine.Result, sl *slot) {
-	if sl.aux != 0 {
+func replyCountKeys(_ *command.Env, w *wire.Writer, res statemachine.Result, aux uint64) {
+	if aux != 0 {
 		w.Int(0)
 		return
 	}
@@ -242,8 +254,8 @@ func tellCountKeys(_ *Server, w *wire.Writer, res statemachine.Result, sl *slot)
 
 // moved is the answer to a command on keys in mode moved, if another node leads:
 // where that is. Without a leader the node itself says so, in its own words.
-func (c *conn) moved(cmd *command, args [][]byte) (text string, ok bool) {
-	if cmd.flags&(fWrite|fRead) == 0 || cmd.flags&fAnyNode != 0 {
+func (c *conn) moved(cmd *row, args [][]byte) (text string, ok bool) {
+	if cmd.Flags&(command.Write|command.Read) == 0 || cmd.Flags&command.AnyNode != 0 {
 		return "", false
 	}
 	st := c.srv.backend.Status()
@@ -252,7 +264,7 @@ func (c *conn) moved(cmd *command, args [][]byte) (text string, ok bool) {
 		return "", false
 	}
 	slot := 0
-	cmd.eachKey(args, func(i int, _ keyUse) bool {
+	cmd.EachKey(args, func(i int, _ command.KeyUse) bool {
 		slot = slotOf(args[i])
 		return false
 	})

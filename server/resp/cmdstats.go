@@ -40,7 +40,7 @@ const (
 )
 
 // observe counts reply if it is an error. ran is the command that produced it, or nil if none ran.
-func (e *errorStats) observe(ran *command, reply []byte) {
+func (e *errorStats) observe(ran *row, reply []byte) {
 	if len(reply) == 0 || reply[0] != '-' {
 		return
 	}

@@ -7,74 +7,99 @@ import (
 
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
 func init() { register(serverCommands) }
 
 // serverCommands describe this server.
-func serverCommands() []command {
-	return []command{
-		{name: "command", arity: -1, flags: fLocal | fLoading, acl: catConnection, group: "server", since: "2.8.13", cost: "O(n) in the commands", summary: "Describe the commands", local: allCommands, subs: []*command{
-			{name: "count", arity: 2, flags: fLocal | fLoading, since: "2.8.13", cost: "O(1)", summary: "Return the number of commands",
-				local: func(c *conn, _ [][]byte) { c.w.Int(int64(len(c.srv.table.list))) }},
-			{name: "docs", arity: -2, flags: fLocal | fLoading, since: "7.0.0", cost: "O(n)", syntax: "[command-name [command-name ...]]", summary: "Return the documentation of commands", local: commandDocs},
-			{name: "info", arity: -2, flags: fLocal | fLoading, since: "2.8.13", cost: "O(n)", syntax: "[command-name [command-name ...]]", summary: "Describe commands", local: commandInfo},
-			{name: "getkeys", arity: -3, flags: fLocal | fLoading, since: "2.8.13", cost: "O(n)", syntax: "command [arg [arg ...]]", summary: "List the keys in a request", local: func(c *conn, args [][]byte) { commandKeys(c, args, false) }},
-			{name: "getkeysandflags", arity: -3, flags: fLocal | fLoading, since: "7.0.0", cost: "O(n)", syntax: "command [arg [arg ...]]", summary: "List the keys in a request with their access flags", local: func(c *conn, args [][]byte) { commandKeys(c, args, true) }},
-			{name: "list", arity: -2, flags: fLocal | fLoading, since: "7.0.0", cost: "O(n)", syntax: "[FILTERBY MODULE module-name | ACLCAT category | PATTERN pattern]", summary: "List the names of commands", local: commandList},
-			helpCommand(),
-		}},
-		{name: "config", arity: -2, group: "server", since: "2.0.0", cost: "O(n)", summary: "Read and change configuration parameters", subs: []*command{
-			{name: "get", arity: -3, flags: fLocal | fAdmin | fLoading | fNoScript, since: "2.0.0", cost: "O(n)", syntax: "parameter [parameter ...]", summary: "Get the parameters that match a pattern", local: configGet},
-			{name: "resetstat", arity: 2, flags: fLocal | fAdmin | fLoading | fNoScript, since: "2.0.0", cost: "O(1)", summary: "Reset the statistics of INFO", local: configResetStat},
-			{name: "rewrite", arity: 2, flags: fLocal | fAdmin | fLoading | fNoScript, since: "2.8.0", cost: "O(1)", summary: "Not supported: edit the YAML file", local: func(c *conn, _ [][]byte) {
+func serverCommands(s *Server) []row {
+	return []row{
+		{Spec: command.Spec{Name: "command", Arity: -1, Flags: command.Local | command.Loading, ACL: command.CatConnection,
+			Group: "server", Since: "2.8.13", Cost: "O(n) in the commands", Summary: "Describe the commands"},
+			answer: allCommands, subs: []*row{
+				{Spec: command.Spec{Name: "count", Arity: 2, Flags: command.Local | command.Loading, Since: "2.8.13",
+					Cost: "O(1)", Summary: "Return the number of commands"},
+					answer: func(s *Server, w *wire.Writer, _ [][]byte) { w.Int(int64(len(s.table.list))) }},
+				{Spec: command.Spec{Name: "docs", Arity: -2, Flags: command.Local | command.Loading, Since: "7.0.0",
+					Cost: "O(n)", Syntax: "[command-name [command-name ...]]", Summary: "Return the documentation of commands"},
+					answer: commandDocs},
+				{Spec: command.Spec{Name: "info", Arity: -2, Flags: command.Local | command.Loading, Since: "2.8.13",
+					Cost: "O(n)", Syntax: "[command-name [command-name ...]]", Summary: "Describe commands"}, answer: commandInfo},
+				{Spec: command.Spec{Name: "getkeys", Arity: -3, Flags: command.Local | command.Loading, Since: "2.8.13",
+					Cost: "O(n)", Syntax: "command [arg [arg ...]]", Summary: "List the keys in a request"},
+					answer: func(s *Server, w *wire.Writer, args [][]byte) { commandKeys(s, w, args, false) }},
+				{Spec: command.Spec{Name: "getkeysandflags", Arity: -3, Flags: command.Local | command.Loading, Since: "7.0.0",
+					Cost: "O(n)", Syntax: "command [arg [arg ...]]",
+					Summary: "List the keys in a request with their access flags"},
+					answer: func(s *Server, w *wire.Writer, args [][]byte) { commandKeys(s, w, args, true) }},
+				{Spec: command.Spec{Name: "list", Arity: -2, Flags: command.Local | command.Loading, Since: "7.0.0",
+					Cost: "O(n)", Syntax: "[FILTERBY MODULE module-name | ACLCAT category | PATTERN pattern]",
+					Summary: "List the names of commands"}, answer: commandList},
+			}},
+		{Spec: command.Spec{Name: "config", Arity: -2, Group: "server", Since: "2.0.0", Cost: "O(n)",
+			Summary: "Read and change configuration parameters"}, subs: []*row{
+			{Spec: command.Spec{Name: "get", Arity: -3,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "2.0.0", Cost: "O(n)",
+				Syntax: "parameter [parameter ...]", Summary: "Get the parameters that match a pattern"}, local: configGet},
+			{Spec: command.Spec{Name: "resetstat", Arity: 2,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "2.0.0", Cost: "O(1)",
+				Summary: "Reset the statistics of INFO"}, local: configResetStat},
+			{Spec: command.Spec{Name: "rewrite", Arity: 2,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "2.8.0", Cost: "O(1)",
+				Summary: "Not supported: edit the YAML file"}, local: func(c *conn, _ [][]byte) {
 				c.w.Error("ERR this node doesn't write its configuration file; change the YAML by hand")
 			}},
-			{name: "set", arity: -4, flags: fLocal | fAdmin | fLoading | fNoScript, since: "2.0.0", cost: "O(n)", syntax: "parameter value [parameter value ...]",
-				summary: "Change parameters until restart: notify-keyspace-events on all nodes; loglevel, slowlog-log-slower-than, slowlog-max-len and timeout on this one", local: configSet},
-			helpCommand(),
+			{Spec: command.Spec{Name: "set", Arity: -4,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "2.0.0", Cost: "O(n)",
+				Syntax:  "parameter value [parameter value ...]",
+				Summary: "Change parameters until restart: notify-keyspace-events on all nodes; loglevel, slowlog-log-slower-than, slowlog-max-len and timeout on this one"},
+				local: configSet},
 		}},
-		{name: "info", arity: -1, flags: fLocal | fLoading, acl: catDangerous, group: "server", since: "1.0.0", cost: "O(1)", syntax: "[section [section ...]]",
-			summary: "Describe this node: " + strings.Join(sectionNames(), " "), parse: parseInfo, tell: tellInfo},
-		{name: "role", arity: 1, flags: fLocal | fLoading | fFast | fNoScript, acl: catAdmin | catDangerous, group: "server", since: "2.8.12", cost: "O(1)",
-			summary: "Report whether this node is the leader (master) or a follower (slave)", local: role},
+		{Spec: command.Spec{Name: "info", Arity: -1, Flags: command.Local | command.Loading, ACL: command.CatDangerous,
+			Group: "server", Since: "1.0.0", Cost: "O(1)", Syntax: "[section [section ...]]",
+			Summary: "Describe this node: " + strings.Join(sectionNames(), " "), Parse: parseInfo, Reply: s.replyInfo}},
+		{Spec: command.Spec{Name: "role", Arity: 1,
+			Flags: command.Local | command.Loading | command.Fast | command.NoScript,
+			ACL:   command.CatAdmin | command.CatDangerous, Group: "server", Since: "2.8.12", Cost: "O(1)",
+			Summary: "Report whether this node is the leader (master) or a follower (slave)"}, local: role},
 	}
 }
 
-func allCommands(c *conn, _ [][]byte) {
-	c.w.Array(len(c.srv.table.list))
-	for _, cmd := range c.srv.table.list {
-		describe(&c.w, cmd)
+func allCommands(s *Server, w *wire.Writer, _ [][]byte) {
+	w.Array(len(s.table.list))
+	for _, cmd := range s.table.list {
+		describe(w, cmd)
 	}
 }
 
 // describe writes a command as COMMAND INFO does.
-func describe(w *wire.Writer, cmd *command) {
+func describe(w *wire.Writer, cmd *row) {
 	w.Array(10)
-	w.BulkString(cmd.fullName())
-	w.Int(int64(cmd.arity))
-	flags := bitNames(cmd.reportedFlags(), flagNames)
-	if cmd.flags&fLoading != 0 {
+	w.BulkString(cmd.FullName())
+	w.Int(int64(cmd.Arity))
+	flags := command.BitNames(cmd.ReportedFlags(), command.FlagNames)
+	if cmd.Flags&command.Loading != 0 {
 		flags = append(flags, "stale")
 	}
-	first, last, step, movable := cmd.keys.fixedRange()
+	first, last, step, movable := cmd.Keys.FixedRange()
 	if movable {
 		flags = append(flags, "movablekeys")
 	}
-	statuses(w, flags)
+	command.WriteStatuses(w, flags)
 	w.Int(int64(first))
 	w.Int(int64(last))
 	w.Int(int64(step))
-	categories := cmd.categories()
+	categories := cmd.Categories()
 	w.Set(len(categories))
 	for _, name := range categories {
 		w.Status("@" + name)
 	}
 	w.Set(0) // tips
-	w.Set(len(cmd.keys))
-	for _, k := range cmd.keys {
-		k.describe(w)
+	w.Set(len(cmd.Keys))
+	for _, k := range cmd.Keys {
+		k.Describe(w)
 	}
 	w.Array(len(cmd.subs))
 	for _, s := range cmd.subs {
@@ -82,101 +107,94 @@ func describe(w *wire.Writer, cmd *command) {
 	}
 }
 
-func statuses(w *wire.Writer, list []string) {
-	w.Set(len(list))
-	for _, s := range list {
-		w.Status(s)
-	}
-}
-
-func commandInfo(c *conn, args [][]byte) {
+func commandInfo(s *Server, w *wire.Writer, args [][]byte) {
 	if len(args) == 2 {
-		allCommands(c, args)
+		allCommands(s, w, args)
 		return
 	}
-	c.w.Array(len(args) - 2)
+	w.Array(len(args) - 2)
 	for _, name := range args[2:] {
-		if cmd := c.srv.table.find(name); cmd != nil {
-			describe(&c.w, cmd)
+		if cmd := s.table.find(name); cmd != nil {
+			describe(w, cmd)
 		} else {
-			c.w.NullArray()
+			w.NullArray()
 		}
 	}
 }
 
-func commandList(c *conn, args [][]byte) {
+func commandList(s *Server, w *wire.Writer, args [][]byte) {
 	keep := func(string) bool { return true }
 	switch {
 	case len(args) == 2:
-	case len(args) == 5 && is(args[2], "filterby") && is(args[3], "module"):
+	case len(args) == 5 && command.Is(args[2], "filterby") && command.Is(args[3], "module"):
 		keep = func(string) bool { return false } // there are no modules
-	case len(args) == 5 && is(args[2], "filterby") && is(args[3], "aclcat"):
-		in, _ := c.srv.access.Catalog().In(string(args[4]))
+	case len(args) == 5 && command.Is(args[2], "filterby") && command.Is(args[3], "aclcat"):
+		in, _ := s.access.Catalog().In(string(args[4]))
 		keep = func(name string) bool { return slices.Contains(in, name) }
-	case len(args) == 5 && is(args[2], "filterby") && is(args[3], "pattern"):
+	case len(args) == 5 && command.Is(args[2], "filterby") && command.Is(args[3], "pattern"):
 		keep = func(name string) bool { return statemachine.MatchGlob([]byte(strings.ToLower(string(args[4]))), name) }
 	default:
-		c.w.Error(errSyntax)
+		w.Error(command.ErrSyntax)
 		return
 	}
 	var names []string
-	for _, cmd := range c.srv.table.list {
-		if keep(cmd.name) {
-			names = append(names, cmd.name)
+	for _, cmd := range s.table.list {
+		if keep(cmd.Name) {
+			names = append(names, cmd.Name)
 		}
 		for _, s := range cmd.subs {
-			if keep(s.fullName()) {
-				names = append(names, s.fullName())
+			if keep(s.FullName()) {
+				names = append(names, s.FullName())
 			}
 		}
 	}
-	c.w.Array(len(names))
+	w.Array(len(names))
 	for _, n := range names {
-		c.w.BulkString(n)
+		w.BulkString(n)
 	}
 }
 
-func commandDocs(c *conn, args [][]byte) {
-	var list []*command
+func commandDocs(s *Server, w *wire.Writer, args [][]byte) {
+	var list []*row
 	if len(args) == 2 {
-		list = c.srv.table.list
+		list = s.table.list
 	}
 	for _, name := range args[2:] {
-		if cmd := c.srv.table.find(name); cmd != nil {
+		if cmd := s.table.find(name); cmd != nil {
 			list = append(list, cmd)
 		}
 	}
-	documents(&c.w, list)
+	documents(w, list)
 }
 
 // documents writes commands as COMMAND DOCS does. The arguments are one text,
 // which redis-cli shows as a hint.
-func documents(w *wire.Writer, list []*command) {
+func documents(w *wire.Writer, list []*row) {
 	w.Map(len(list))
 	for _, cmd := range list {
-		w.BulkString(cmd.fullName())
+		w.BulkString(cmd.FullName())
 		n := 4
-		if cmd.syntax != "" {
+		if cmd.Syntax != "" {
 			n++
 		}
 		if len(cmd.subs) > 0 {
 			n++
 		}
 		w.Map(n)
-		since := cmd.since
+		since := cmd.Since
 		if since == "" {
 			since = "raftkv"
 		}
-		for _, kv := range [][2]string{{"summary", cmd.summary}, {"since", since}, {"group", cmd.group}, {"complexity", cmd.cost}} {
+		for _, kv := range [][2]string{{"summary", cmd.Summary}, {"since", since}, {"group", cmd.Group}, {"complexity", cmd.Cost}} {
 			w.BulkString(kv[0])
 			w.BulkString(kv[1])
 		}
-		if cmd.syntax != "" {
+		if cmd.Syntax != "" {
 			w.BulkString("arguments")
 			w.Array(1)
 			w.Map(2)
 			w.BulkString("name")
-			w.BulkString(cmd.syntax)
+			w.BulkString(cmd.Syntax)
 			w.BulkString("type")
 			w.BulkString("string")
 		}
@@ -235,17 +253,17 @@ func leaderOf(s *node.Status) (node.MemberStatus, bool) {
 
 // parseInfo asks for the number of keys as this node has them: INFO must be
 // answered without a leader, too.
-func parseInfo(r *request) string {
-	r.cmd.Op, r.stale = statemachine.OpDatabases, true
-	r.aux = sectionMask(r.args[1:])
+func parseInfo(r *command.Request) string {
+	r.Cmd.Op, r.Stale = statemachine.OpDatabases, true
+	r.Aux = sectionMask(r.Args[1:])
 	return ""
 }
 
 // commandKeys is COMMAND GETKEYS, with flags or without.
-func commandKeys(c *conn, args [][]byte, flags bool) {
-	cmd := c.srv.table.find(args[2])
-	if cmd == nil || cmd.parent != nil {
-		c.w.Error("ERR Invalid command specified")
+func commandKeys(s *Server, w *wire.Writer, args [][]byte, flags bool) {
+	cmd := s.table.find(args[2])
+	if cmd == nil || cmd.Parent != nil {
+		w.Error("ERR Invalid command specified")
 		return
 	}
 	inner := args[2:]
@@ -254,31 +272,31 @@ func commandKeys(c *conn, args [][]byte, flags bool) {
 			cmd = sub
 		}
 	}
-	if !cmd.fits(len(inner)) {
-		c.w.Error("ERR Invalid number of arguments specified for command")
+	if !cmd.Fits(len(inner)) {
+		w.Error("ERR Invalid number of arguments specified for command")
 		return
 	}
 	type key struct {
 		name []byte
-		use  keyUse
+		use  command.KeyUse
 	}
 	var keys []key
-	cmd.eachKey(inner, func(i int, use keyUse) bool {
+	cmd.EachKey(inner, func(i int, use command.KeyUse) bool {
 		keys = append(keys, key{inner[i], use})
 		return true
 	})
-	if len(keys) == 0 && cmd.flags&fScript == 0 { // a script may do without
-		c.w.Error("ERR The command has no key arguments")
+	if len(keys) == 0 && cmd.Flags&command.Script == 0 { // a script may do without
+		w.Error("ERR The command has no key arguments")
 		return
 	}
-	c.w.Array(len(keys))
+	w.Array(len(keys))
 	for _, k := range keys {
 		if !flags {
-			c.w.Bulk(k.name)
+			w.Bulk(k.name)
 			continue
 		}
-		c.w.Array(2)
-		c.w.Bulk(k.name)
-		statuses(&c.w, bitNames(k.use, keyUseNames))
+		w.Array(2)
+		w.Bulk(k.name)
+		command.WriteStatuses(w, command.BitNames(k.use, command.KeyUseNames))
 	}
 }

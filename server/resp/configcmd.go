@@ -9,6 +9,7 @@ import (
 	"time"
 
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -24,7 +25,7 @@ func (s *Server) settings() [][2]string {
 		{"maxmemory", strconv.FormatInt(s.memory().Max.Bytes, 10)},
 		{"maxmemory-policy", s.memory().Max.Policy.String()},
 		{"notify-keyspace-events", s.events.Load().String()},
-		{"proto-max-bulk-len", strconv.Itoa(s.sizes.Load().limits().Bulk)},
+		{"proto-max-bulk-len", strconv.Itoa(s.sizes().limits().Bulk)},
 		{"save", ""},
 		{"slowlog-log-slower-than", strconv.FormatInt(threshold, 10)},
 		{"slowlog-max-len", strconv.FormatInt(s.slowlog.keep.Load(), 10)},
@@ -93,7 +94,7 @@ func configSet(c *conn, args [][]byte) {
 	for i := 2; i < len(args); i += 2 {
 		name, value := strings.ToLower(string(args[i])), args[i+1]
 		fail := func(why string) {
-			c.w.Error("ERR CONFIG SET failed (possibly related to argument '" + clip(args[i], 128) + "') - " + why)
+			c.w.Error("ERR CONFIG SET failed (possibly related to argument '" + command.Clip(args[i], 128) + "') - " + why)
 		}
 		number := func(least, most int64, do func(n int64)) bool {
 			n, ok := wire.ParseInt(value)
@@ -143,7 +144,7 @@ func configSet(c *conn, args [][]byte) {
 		case known[name]:
 			fail("can't set immutable config")
 		default:
-			c.w.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + clip(args[i], 128) + "'")
+			c.w.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + command.Clip(args[i], 128) + "'")
 		}
 		if !ok {
 			return
@@ -171,7 +172,7 @@ func configSet(c *conn, args [][]byte) {
 func configResetStat(c *conn, _ [][]byte) {
 	now := c.srv.Stats()
 	c.srv.since.Store(&now)
-	c.srv.stats.payloads.Store(0)
+	c.srv.env.Payloads.Store(0)
 	c.srv.stats.reads.Store(0)
 	c.srv.stats.writes.Store(0)
 	c.srv.stats.expiredAtReset.Store(c.srv.cfg.Feed.Stats().Expired)

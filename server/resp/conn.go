@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/access"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -34,14 +35,14 @@ type conn struct {
 	user     *access.User  // nil: it must authenticate
 	users    *access.Users // that user is one of
 	checked  bool          // requests must be permitted
-	selected selection
+	selected command.Selection
 	stale    bool // READONLY
 	subs     [channelKinds]names
 	track    tracking
 	subBytes int          // of the names in subs
 	mute     mute         // CLIENT REPLY
-	newest   *command     // the last one received; nil if unknown
-	running  *command     // has started and has no slot yet
+	newest   *row         // the last one received; nil if unknown
+	running  *row         // has started and has no slot yet
 	slow     *slow        // notes on the one under way, if it may be slow
 	audit    *auditRecord // of the request being built
 	monitors bool
@@ -51,7 +52,7 @@ type conn struct {
 	last     bool // close after the reply under way
 	ended    bool // the client sends nothing more
 
-	req   request
+	req   command.Request
 	batch []node.Request
 	slots []slot // of the batch, and of what is answered here
 	arena []byte // of the data of the batch
@@ -94,13 +95,12 @@ type conn struct {
 func newConn(s *Server, nc net.Conn, id uint64) *conn {
 	c := &conn{srv: s, nc: nc, id: id, since: time.Now(), try: sys.TryWriter(nc)}
 	c.w.Proto = 2
-	c.sizes = s.sizes.Load()
+	c.sizes = s.sizes()
 	c.rd = wire.NewReader(metered{sys.SocketReader(nc), &s.stats}, c.sizes.limits())
 	c.ring = newRing(s.cfg.Pipeline, s.cfg.OutputBytes)
 	c.ring.usage.of = &s.buffers
 	c.ring.refusal.pause = s.cfg.PipelinePause
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.req.srv = s
 	c.shared.proto.Store(2)
 	c.shared.at.Store(c.since.UnixNano())
 	c.refreshUser(s.access.Now())
@@ -215,7 +215,7 @@ func (c *conn) read() (graceful bool) {
 		if c.stopping.Load() {
 			return true // checked behind SetReadDeadline, which may have undone stop's
 		}
-		if now := c.srv.sizes.Load(); now != c.sizes {
+		if now := c.srv.sizes(); now != c.sizes {
 			c.sizes = now
 			c.rd.Limit(now.limits())
 		}
@@ -275,7 +275,7 @@ func (c *conn) refuse(err error) {
 
 // handle gives one request its slot. It returns false if the connection is over.
 func (c *conn) handle(args [][]byte) bool {
-	if is(args[0], "post") || is(args[0], "host:") {
+	if command.Is(args[0], "post") || command.Is(args[0], "host:") {
 		// A web page made a browser talk to us (BI-15): what comes next is not a client's.
 		c.srv.stats.protocol.Add(1)
 		if c.srv.browser.may(time.Now()) {
@@ -301,17 +301,17 @@ func (c *conn) handle(args [][]byte) bool {
 	if c.checked && !c.permitted(cmd, args) {
 		return true
 	}
-	if c.srv.cfg.Moved && (!c.stale || cmd.flags&fWrite != 0) {
+	if c.srv.cfg.Moved && (!c.stale || cmd.Flags&command.Write != 0) {
 		if text, ok := c.moved(cmd, args); ok {
 			c.rejected(args[0], text)
 			return true
 		}
 	}
-	c.srv.show(c, c.selected.db, cmd, args)
-	if c.srv.slowlog.threshold.Load() >= 0 && cmd.flags&fAdmin == 0 && cmd.group != "connection" {
+	c.srv.show(c, c.selected.DB, cmd, args)
+	if c.srv.slowlog.threshold.Load() >= 0 && cmd.Flags&command.Admin == 0 && cmd.Group != "connection" {
 		c.slow = c.srv.slowlog.begin(c, args)
 	}
-	if c.multi != nil && cmd.flags&fNow == 0 {
+	if c.multi != nil && cmd.Flags&command.Immediate == 0 {
 		c.queue(cmd, args)
 		return true
 	}
@@ -321,7 +321,7 @@ func (c *conn) handle(args [][]byte) bool {
 		return cmd.run(c, args)
 	}
 	if cmd.local != nil {
-		if cmd.flags&fBlocks != 0 && !c.flush() {
+		if cmd.Flags&command.FlushFirst != 0 && !c.flush() {
 			return false
 		}
 		began := time.Now()
@@ -330,46 +330,49 @@ func (c *conn) handle(args [][]byte) bool {
 		c.answer()
 		return true
 	}
-	r := c.start(args)
-	if text := r.parse(cmd); text != "" {
-		c.w.Error(text)
-		c.answer()
-		return true
+	if r := c.prepare(cmd, args); r != nil {
+		c.request(cmd, r)
 	}
-	if r.done != nil {
-		r.done(&c.w)
-		c.answer()
-		return true
-	}
-	c.request(cmd, r)
 	return true
 }
 
+// caller describes the connection to the parsers.
+func (c *conn) caller() command.Caller {
+	return command.Caller{Env: c.srv.env, User: c.user, Selected: c.selected, Stale: c.stale}
+}
+
+// prepare parses a request into c.req. If the request is invalid, it answers it and returns nil.
+func (c *conn) prepare(cmd *row, args [][]byte) *command.Request {
+	if text := c.req.Prepare(&cmd.Spec, args, c.caller()); text != "" {
+		c.w.Error(text)
+		c.answer()
+		return nil
+	}
+	return &c.req
+}
+
 // request adds a command for the node to the batch.
-func (c *conn) request(cmd *command, r *request) {
+func (c *conn) request(cmd *row, r *command.Request) {
 	kind := node.Write
 	switch {
-	case !r.cmd.Op.ReadOnly():
+	case !r.Cmd.Op.ReadOnly():
 		c.wrote = true
-	case r.stale:
+	case r.Stale:
 		kind = node.StaleRead
 	default:
 		kind = node.Read
 	}
 	if c.track.on && c.multi == nil {
-		c.noteKeys(queued{cmd, r.args})
+		c.noteKeys(queued{cmd, r.Args})
 		c.track.caching = 0
 	}
-	data := c.encode(&r.cmd)
-	if r.told != nil {
-		cmd = r.told
-	}
-	c.batch = append(c.batch, node.Request{Kind: kind, Data: data, Slot: c.next + uint64(len(c.slots)), Behind: true, Optional: cmd.isInfo()})
+	data := c.encode(&r.Cmd)
+	c.batch = append(c.batch, node.Request{Kind: kind, Data: data, Slot: c.next + uint64(len(c.slots)), Behind: true, Optional: isInfo(r.Spec)})
 	c.slots = append(c.slots, slot{})
 	s := &c.slots[len(c.slots)-1] // filled in place: a slot is large
-	s.cmd, s.ran, s.aux, s.parts, s.slow = cmd, c.running, r.aux, r.parts, c.slow
+	s.cmd, s.ran, s.aux, s.slow = r.Spec, c.running, r.Aux, c.slow
 	s.proto, s.read, s.mute, s.bytes = int8(c.w.Proto), kind != node.Write, c.mute.take(), len(data)
-	c.auditLater(cmd, r.args)
+	c.auditLater(r.Spec, r.Args)
 	s.audit = c.takeAudit()
 	c.slow, c.running = nil, nil
 	c.room--
@@ -398,7 +401,7 @@ func (c *conn) answer() {
 	c.srv.errors.observe(c.running, c.w.Bytes())
 	c.running = nil
 	s := slot{done: true, last: c.last, bytes: c.w.Len()}
-	s.admin = c.newest != nil && c.newest.flags&fAdmin != 0
+	s.admin = c.newest != nil && c.newest.Flags&command.Admin != 0
 	switch string(c.w.Bytes()) {
 	case replyOK:
 		s.local = c.srv.ok
@@ -410,7 +413,7 @@ func (c *conn) answer() {
 		s.local = append([]byte{}, c.w.Bytes()...)
 	}
 	// That a subscription began or ended is no reply to Redis: CLIENT REPLY is not about it.
-	push := c.newest != nil && c.newest.flags&fPushes != 0
+	push := c.newest != nil && c.newest.Flags&command.Pushes != 0
 	s.mute, s.slow = c.mute.take() && !push, c.slow
 	c.slow = nil
 	c.w.Reset(4 << 10)

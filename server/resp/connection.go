@@ -6,6 +6,7 @@ import (
 
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/access"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/server/script"
 )
 
@@ -15,55 +16,81 @@ const redisVersion = script.RedisVersion
 func init() { register(connectionCommands) }
 
 // connectionCommands are answered by the connection itself.
-func connectionCommands() []command {
-	return []command{
-		{name: "ping", arity: -1, flags: fLocal | fLoading | fFast | fSubscribed, group: "connection", since: "1.0.0", cost: "O(1)",
-			syntax: "[message]", summary: "Return PONG, or the message", local: ping},
-		{name: "echo", arity: 2, flags: fLocal | fLoading | fFast, group: "connection", since: "1.0.0", cost: "O(1)",
-			syntax: "message", summary: "Return the message", local: func(c *conn, args [][]byte) { c.w.Bulk(args[1]) }},
-		{name: "quit", arity: -1, flags: fLocal | fLoading | fFast | fNoScript | fNoAuth | fNow | fSubscribed, group: "connection", since: "1.0.0", cost: "O(1)",
-			summary: "Close the connection after all pending replies", local: quit},
-		{name: "reset", arity: 1, flags: fLocal | fLoading | fFast | fNoScript | fNoAuth | fNow | fSubscribed, group: "connection", since: "6.2.0", cost: "O(1)",
-			summary: "Reset the connection to its initial state", local: reset},
-		{name: "auth", arity: -2, flags: fLocal | fLoading | fFast | fNoScript | fNoAuth | fBlocks | fSecret, group: "connection", since: "1.0.0", cost: "O(1)",
-			syntax: "[username] password", summary: "Authenticate, as the default user if no name is given", local: auth},
-		{name: "hello", arity: -1, flags: fLocal | fLoading | fFast | fNoScript | fNoAuth | fBlocks | fSecret, group: "connection", since: "6.0.0", cost: "O(1)",
-			syntax: "[protover [AUTH username password] [SETNAME name]]", summary: "Switch to RESP2 or RESP3, and optionally authenticate", local: hello},
-		{name: "readonly", arity: 1, flags: fLocal | fLoading | fFast, acl: catConnection, group: "cluster", since: "3.0.0", cost: "O(1)",
-			summary: "Serve this connection's reads from local state, which may be stale", local: func(c *conn, _ [][]byte) { c.setStale(true) }},
-		{name: "readwrite", arity: 1, flags: fLocal | fLoading | fFast, acl: catConnection, group: "cluster", since: "3.0.0", cost: "O(1)",
-			summary: "Return to linearizable reads, the default", local: func(c *conn, _ [][]byte) { c.setStale(false) }},
+func connectionCommands(*Server) []row {
+	ignore := func(_ *host, w *wire.Writer, _ [][]byte) { w.Status("OK") }
+	return []row{
+		{Spec: command.Spec{Name: "ping", Arity: -1,
+			Flags: command.Local | command.Loading | command.Fast | command.Subscribed, Group: "connection", Since: "1.0.0",
+			Cost: "O(1)", Syntax: "[message]", Summary: "Return PONG, or the message"}, local: ping,
+			inScript: func(_ *host, w *wire.Writer, args [][]byte) { pong(w, args) }},
+		{Spec: command.Spec{Name: "echo", Arity: 2, Flags: command.Local | command.Loading | command.Fast,
+			Group: "connection", Since: "1.0.0", Cost: "O(1)", Syntax: "message", Summary: "Return the message"},
+			answer: func(_ *Server, w *wire.Writer, args [][]byte) { w.Bulk(args[1]) }},
+		{Spec: command.Spec{Name: "quit", Arity: -1,
+			Flags: command.Local | command.Loading | command.Fast | command.NoScript | command.NoAuth | command.Immediate | command.Subscribed,
+			Group: "connection", Since: "1.0.0", Cost: "O(1)", Summary: "Close the connection after all pending replies"},
+			local: quit},
+		{Spec: command.Spec{Name: "reset", Arity: 1,
+			Flags: command.Local | command.Loading | command.Fast | command.NoScript | command.NoAuth | command.Immediate | command.Subscribed,
+			Group: "connection", Since: "6.2.0", Cost: "O(1)", Summary: "Reset the connection to its initial state"},
+			local: reset},
+		{Spec: command.Spec{Name: "auth", Arity: -2,
+			Flags: command.Local | command.Loading | command.Fast | command.NoScript | command.NoAuth | command.FlushFirst | command.Secret,
+			Group: "connection", Since: "1.0.0", Cost: "O(1)", Syntax: "[username] password",
+			Summary: "Authenticate, as the default user if no name is given"}, local: auth},
+		{Spec: command.Spec{Name: "hello", Arity: -1,
+			Flags: command.Local | command.Loading | command.Fast | command.NoScript | command.NoAuth | command.FlushFirst | command.Secret,
+			Group: "connection", Since: "6.0.0", Cost: "O(1)", Syntax: "[protover [AUTH username password] [SETNAME name]]",
+			Summary: "Switch to RESP2 or RESP3, and optionally authenticate"}, local: hello},
+		{Spec: command.Spec{Name: "readonly", Arity: 1, Flags: command.Local | command.Loading | command.Fast,
+			ACL: command.CatConnection, Group: "cluster", Since: "3.0.0", Cost: "O(1)",
+			Summary: "Serve this connection's reads from local state, which may be stale"},
+			local: func(c *conn, _ [][]byte) { c.setStale(true) }, inScript: ignore},
+		{Spec: command.Spec{Name: "readwrite", Arity: 1, Flags: command.Local | command.Loading | command.Fast,
+			ACL: command.CatConnection, Group: "cluster", Since: "3.0.0", Cost: "O(1)",
+			Summary: "Return to linearizable reads, the default"}, local: func(c *conn, _ [][]byte) { c.setStale(false) },
+			inScript: ignore},
 	}
 }
 
 // helpCommand lists the subcommands of its parent.
-func helpCommand() *command {
-	return &command{name: "help", arity: 2, flags: fLocal | fLoading, cost: "O(1)", summary: "List the subcommands", local: func(c *conn, args [][]byte) {
-		parent := c.srv.table.find(args[0])
-		lines := []string{strings.ToUpper(parent.name) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}
-		for _, s := range parent.subs {
-			lines = append(lines, strings.TrimSpace(strings.ToUpper(s.name)+" "+s.syntax), "    "+s.summary+".")
-		}
-		c.w.Array(len(lines))
-		for _, l := range lines {
-			c.w.Status(l)
-		}
-	}}
+func helpCommand() *row {
+	return &row{Spec: command.Spec{Name: "help", Arity: 2, Flags: command.Local | command.Loading, Cost: "O(1)",
+		Summary: "List the subcommands"}, answer: help}
+}
+
+func help(s *Server, w *wire.Writer, args [][]byte) {
+	parent := s.table.find(args[0])
+	lines := []string{strings.ToUpper(parent.Name) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}
+	for _, sub := range parent.subs {
+		lines = append(lines, strings.TrimSpace(strings.ToUpper(sub.Name)+" "+sub.Syntax), "    "+sub.Summary+".")
+	}
+	w.Array(len(lines))
+	for _, l := range lines {
+		w.Status(l)
+	}
 }
 
 func ping(c *conn, args [][]byte) {
-	switch {
-	case len(args) <= 2 && c.onlySubscriber():
-		// Looks like a message, which is all that such a client reads.
-		c.w.Array(2)
-		c.w.BulkString("pong")
-		c.w.Bulk(bytes.Join(args[1:], nil))
-	case len(args) == 1:
-		c.w.Status("PONG")
-	case len(args) == 2:
-		c.w.Bulk(args[1])
+	if len(args) > 2 || !c.onlySubscriber() {
+		pong(&c.w, args)
+		return
+	}
+	// Looks like a message, which is all that such a client reads.
+	c.w.Array(2)
+	c.w.BulkString("pong")
+	c.w.Bulk(bytes.Join(args[1:], nil))
+}
+
+// pong writes the usual reply to PING.
+func pong(w *wire.Writer, args [][]byte) {
+	switch len(args) {
+	case 1:
+		w.Status("PONG")
+	case 2:
+		w.Bulk(args[1])
 	default:
-		c.w.Error("ERR wrong number of arguments for 'ping' command")
+		w.Error("ERR wrong number of arguments for 'ping' command")
 	}
 }
 
@@ -78,7 +105,7 @@ func reset(c *conn, _ [][]byte) {
 	c.untrack()
 	c.w.Status("RESET")
 	c.setProto(2)
-	c.setSelection(selection{})
+	c.setSelection(command.Selection{})
 	c.stale = false
 	c.shared.stale.Store(false)
 	c.shared.setName("")
@@ -92,7 +119,7 @@ func auth(c *conn, args [][]byte) {
 	name, password := []byte(access.DefaultUser), args[1]
 	switch {
 	case len(args) > 3:
-		c.w.Error(errSyntax)
+		c.w.Error(command.ErrSyntax)
 		return
 	case len(args) == 3:
 		name, password = args[1], args[2]
@@ -129,10 +156,10 @@ func hello(c *conn, args [][]byte) {
 	named, auth := false, false
 	for i := 2; i < len(args); i++ {
 		switch {
-		case is(args[i], "auth") && i+2 < len(args):
+		case command.Is(args[i], "auth") && i+2 < len(args):
 			auth, user, password = true, args[i+1], args[i+2]
 			i += 2
-		case is(args[i], "setname") && i+1 < len(args):
+		case command.Is(args[i], "setname") && i+1 < len(args):
 			i++
 			if name, named = args[i], true; !validName(name) {
 				c.w.Error(errName)
@@ -151,7 +178,7 @@ func hello(c *conn, args [][]byte) {
 		return
 	}
 	if named {
-		c.shared.setName(clip(name, maxName))
+		c.shared.setName(command.Clip(name, maxName))
 	}
 	c.setProto(proto)
 	hasRole := c.srv.cfg.Presentation != AsSentinel

@@ -1,6 +1,7 @@
-// Package resp serves clients over the Redis protocol. It turns requests into
-// commands of the state machine and results into replies; what becomes of a
-// command it leaves to the node behind it.
+// Package resp serves clients over the Redis protocol: connections, transactions,
+// scripts, pub/sub and the commands about a server. Package internal/command turns
+// arguments into commands of the state machine and results into replies, and the
+// node behind the server runs the commands.
 //
 //	            ┌─ reader ── parse ──> one batch a read ──> Submitter
 //	connection ─┤             │ takes slots                    │
@@ -15,8 +16,8 @@
 // A connection whose slots or bytes are used up isn't read until the client has
 // taken replies; one that takes none for Config.WriteTimeout is closed.
 //
-// Each command is one row (see command), registered by the file that holds its
-// parser. COMMAND, ACL checks and docs/commands.md are derived from the rows.
+// Each command is one row (see row), registered by the file that holds its
+// handler or parser. COMMAND, ACL checks and docs/commands.md are derived from the rows.
 //
-// Read command first, then conn.read, ring and conn.write.
+// Read row first, then conn.read, ring and conn.write.
 package resp

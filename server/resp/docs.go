@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -25,32 +26,32 @@ Any node accepts any command. raftkv reports Redis ` + redisVersion + `; replies
 | Command | Kind | Since Redis | Complexity | Description |
 |---|---|---|---|---|
 `)
-	row := func(c *command) {
-		name := strings.ToUpper(strings.ReplaceAll(c.fullName(), "|", " "))
-		if c.syntax != "" {
-			name += " " + c.syntax
+	row := func(c *row) {
+		name := strings.ToUpper(strings.ReplaceAll(c.FullName(), "|", " "))
+		if c.Syntax != "" {
+			name += " " + c.Syntax
 		}
 		kind := "local"
 		switch {
-		case c.flags&fWrite != 0:
+		case c.Flags&command.Write != 0:
 			kind = "write"
-		case c.flags&fRead != 0:
+		case c.Flags&command.Read != 0:
 			kind = "read"
-		case c.flags&fCluster != 0:
+		case c.Flags&command.Cluster != 0:
 			kind = "cluster"
 		}
-		since := c.since
+		since := c.Since
 		if since == "" {
 			since = "-"
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", strings.ReplaceAll(name, "|", "\\|"), kind, since, c.cost, c.summary)
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", strings.ReplaceAll(name, "|", "\\|"), kind, since, c.Cost, c.Summary)
 	}
-	for _, c := range newTable().list {
+	for _, c := range newTable(nil).list {
 		if !c.container() {
 			row(c)
 		}
 		for _, s := range c.subs {
-			if s.name != "help" {
+			if s.Name != "help" {
 				row(s)
 			}
 		}
@@ -97,7 +98,7 @@ A transaction or script that exceeds a limit has no effect. [limits.md](limits.m
 		{"unanswered commands per connection", "redis.pipeline", fmt.Sprint(c.Pipeline), "backpressure"},
 		{"buffered requests and replies per connection", "redis.output_bytes", size(c.OutputBytes), "backpressure; closed at four times as much"},
 		{"time a client reads none of a reply", "redis.write_timeout", c.WriteTimeout.String(), "the connection is closed"},
-		{"glob pattern, from its first `*`, `?` or `[`", "-", size(maxPatternBytes), "an error; the connection stays open"},
+		{"glob pattern, from its first `*`, `?` or `[`", "-", size(command.MaxPatternBytes), "an error; the connection stays open"},
 		{"a script's writes and reply", "limits.command_bytes", size(c.CommandBytes), "an error"},
 		{"data processed by a script's commands", "script-bytes", "1 GiB", "an error"},
 		{"Lua instructions of a script; a command counts as 50", "script-steps", "10,000,000", "an error"},
@@ -106,8 +107,8 @@ A transaction or script that exceeds a limit has no effect. [limits.md](limits.m
 		{"elements and patterns processed by SORT", "-", "256 MiB", "an error"},
 		{"negative count of SRANDMEMBER, HRANDFIELD and ZRANDMEMBER", "-", "1,048,576", "an error"},
 		{"loaded scripts", "-", "1,000, 8 MiB in total, 1 MiB each", "an error"},
-		{"COUNT of a scan", "-", fmt.Sprint(maxScanCount), "capped"},
-		{"open SCAN cursors per node", "-", fmt.Sprint(maxCursors), "the oldest gets `ERR invalid cursor`"},
+		{"COUNT of a scan", "-", fmt.Sprint(command.MaxScanCount), "capped"},
+		{"open SCAN cursors per node", "-", fmt.Sprint(command.MaxCursors), "the oldest gets `ERR invalid cursor`"},
 	} {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", r[0], r[1], r[2], r[3])
 	}

@@ -27,7 +27,7 @@ func TestEveryErrorHasAKnownPrefix(t *testing.T) {
 	others := strings.Fields("PONG OK RESET QUEUED AUTH GET SET HELLO ADD ON OFF YES NO EX NX KEEPTTL PX XX MATCH COUNT PREFIX FILTERBY ASYNC SYNC NOSAVE SCHEDULE ID TYPE NORMAL MESSAGE LIB MEMBER SESSION WITH AND OVERFLOW REPLACE DB ENCODING ONCE LEN IDX BYTE BIT FULL ABORT FOLLOWER SETUSER CLIENT")
 	word := regexp.MustCompile(`^([A-Z]{2,}) `)
 	found := make(map[string]bool)
-	for _, dir := range []string{".", "../../statemachine"} {
+	for _, dir := range []string{".", "internal/command", "../../statemachine"} {
 		files, err := filepath.Glob(dir + "/*.go")
 		if err != nil {
 			t.Fatal(err)
@@ -46,7 +46,7 @@ func TestEveryErrorHasAKnownPrefix(t *testing.T) {
 			}
 			ast.Inspect(f, func(n ast.Node) bool {
 				if kv, ok := n.(*ast.KeyValueExpr); ok { // summary: "..." of the table
-					if key, ok := kv.Key.(*ast.Ident); ok && slices.Contains([]string{"summary", "syntax", "cost"}, key.Name) {
+					if key, ok := kv.Key.(*ast.Ident); ok && slices.Contains([]string{"Summary", "Syntax", "Cost"}, key.Name) {
 						return false
 					}
 				}

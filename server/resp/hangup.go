@@ -25,13 +25,13 @@ func (c *conn) hangsUp(s *slot) bool {
 
 // turnAway ends a blocked or paused command that did nothing, and lets no later one run. It closes the connection
 // without a reply, unless a retry of the pipeline would repeat a write: then the client gets the refusal.
-func (c *conn) turnAway(cmd *command, refusal string) {
+func (c *conn) turnAway(cmd *row, refusal string) {
 	if !c.wrote {
 		c.last = true
 		return
 	}
 	c.newest = cmd
-	c.rejected([]byte(cmd.name), refusal)
+	c.rejected([]byte(cmd.Name), refusal)
 }
 
 // unavailable reports whether the reply is CLUSTERDOWN, TRYAGAIN or LOADING (refused), or UNKNOWNOUTCOME.
@@ -44,7 +44,7 @@ func (s *slot) unavailable() (refused, unknown bool) {
 		}
 		starts := func(word []byte) bool { return bytes.HasPrefix(text, word) }
 		return slices.ContainsFunc(repeatedWords, starts), starts([]byte(unknownPrefix + " "))
-	case s.reply.Outcome == node.Applied || s.cmd.isInfo():
+	case s.reply.Outcome == node.Applied || isInfo(s.cmd):
 		return false, false
 	case s.reply.Outcome == node.Unknown:
 		return s.read, !s.read

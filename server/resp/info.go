@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -61,7 +62,7 @@ func sectionMask(args [][]byte) uint64 {
 	var mask uint64
 	for _, arg := range args {
 		for i, s := range sections() {
-			if is(arg, s.name) || is(arg, "all") || is(arg, "everything") || is(arg, "default") && s.name != "commandstats" && s.name != "latencystats" {
+			if command.Is(arg, s.name) || command.Is(arg, "all") || command.Is(arg, "everything") || command.Is(arg, "default") && s.name != "commandstats" && s.name != "latencystats" {
 				mask |= 1 << i
 			}
 		}
@@ -69,13 +70,13 @@ func sectionMask(args [][]byte) uint64 {
 	return mask
 }
 
-// tellInfo writes INFO. A node that can't tell the number of its keys (it is
+// replyInfo writes INFO. A node that can't tell the number of its keys (it is
 // starting) leaves that section empty.
-func tellInfo(s *Server, w *wire.Writer, res statemachine.Result, sl *slot) {
+func (s *Server) replyInfo(_ *command.Env, w *wire.Writer, res statemachine.Result, aux uint64) {
 	st := infoSource{s.backend.Status(), res}
 	var b strings.Builder
 	for i, sec := range sections() {
-		if sl.aux>>i&1 == 0 {
+		if aux>>i&1 == 0 {
 			continue
 		}
 		if b.Len() > 0 {
@@ -219,7 +220,7 @@ func infoStats(s *Server, _ *infoSource, add func(string, any)) {
 	add("tracking_total_keys", tracked.keys)
 	add("tracking_total_items", tracked.items)
 	add("tracking_total_prefixes", tracked.prefixes)
-	add("dump_payload_sanitizations", s.stats.payloads.Load())
+	add("dump_payload_sanitizations", s.env.Payloads.Load())
 }
 
 func infoReplication(s *Server, _ *infoSource, add func(string, any)) {

@@ -61,7 +61,7 @@ func (r *ring) takeSole(reply *node.Reply, out *slot) bool {
 		if s.local == nil || len(s.local) > inlineBytes {
 			return false
 		}
-	case s.done || reply.Slot != r.head || reply.Outcome != node.Applied || len(reply.Result) > inlineBytes || s.cmd.tell != nil:
+	case s.done || reply.Slot != r.head || reply.Outcome != node.Applied || len(reply.Result) > inlineBytes || s.cmd.Reply != nil || s.parts != nil:
 		return false
 	default:
 		r.settle(r.head, reply, nil)

@@ -60,7 +60,7 @@ func TestInlineRepliesStayInOrder(t *testing.T) {
 				} else {
 					result := statemachine.AppendResult(nil, statemachine.Result{Kind: statemachine.ResultBytes, Bytes: []byte(value)})
 					open = append(open, node.Reply{Slot: c.next, Outcome: node.Applied, Result: result})
-					c.slots = append(c.slots, slot{cmd: get, proto: 2, read: true})
+					c.slots = append(c.slots, slot{cmd: &get.Spec, proto: 2, read: true})
 				}
 				c.addSlots()
 			},

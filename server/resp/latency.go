@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 )
 
 // latencyBuckets counts durations in microseconds. Each power of two is split into eight buckets, so a bucket's
@@ -62,15 +64,15 @@ func infoLatencyStats(s *Server, _ *infoSource, add func(string, any)) {
 
 // latencyHistogram answers LATENCY HISTOGRAM with cumulative counts at powers of two.
 func latencyHistogram(c *conn, args [][]byte) {
-	named := map[*command]bool{}
+	named := map[*command.Spec]bool{}
 	for _, name := range args[2:] {
 		if cmd := c.srv.table.find(name); cmd != nil {
-			named[cmd] = true
+			named[&cmd.Spec] = true
 		}
 	}
 	histograms := map[string][]int64{} // bound, count, ...
 	for name, cmd := range c.srv.table.byName {
-		if len(args) > 2 && !named[cmd] && !named[cmd.parent] {
+		if len(args) > 2 && !named[&cmd.Spec] && !named[cmd.Parent] {
 			continue
 		}
 		counts, _ := cmd.stats.cumulative()

@@ -15,7 +15,7 @@ func TestLatencyBucketsBoundTheirDurations(t *testing.T) {
 }
 
 func TestLatencyIsReported(t *testing.T) {
-	c := &conn{srv: &Server{table: newTable()}}
+	c := &conn{srv: &Server{table: newTable(nil)}}
 	c.w.Proto = 3
 	get := c.srv.table.byName["config|get"].stats
 	get.observe(100*time.Microsecond, 90)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/node"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -26,18 +27,18 @@ func (c *conn) growLookahead() { c.lookahead = min(max(2*c.lookahead, leastLooka
 
 // pipelined is a command of an OpPipeline.
 type pipelined struct {
-	cmd, told *command
-	aux       uint64
-	waits     bool
-	inner     statemachine.Command // without its arguments
-	encoded   []byte
+	cmd     *row
+	spec    *command.Spec // formats the result
+	aux     uint64
+	waits   bool
+	inner   statemachine.Command // without its arguments
+	encoded []byte
 }
 
 // joinsPipeline reports whether a request may be sent ahead. Strings may not: the commands of an entry share
 // one version, and a compare-and-set must be able to tell any two values apart.
-func (c *conn) joinsPipeline(cmd *command, args [][]byte) bool {
-	const collections = catList | catSortedSet | catStream | catSet | catHash
-	if groupCategory[cmd.group]&collections == 0 || cmd.flags&(fWrite|fFast|fWaits) == 0 || cmd.parse == nil || c.paused(cmd) {
+func (c *conn) joinsPipeline(cmd *row, args [][]byte) bool {
+	if !cmd.OnCollection() || cmd.Flags&(command.Write|command.Fast|command.Blocking) == 0 || cmd.Parse == nil || c.paused(cmd) {
 		return false
 	}
 	if c.srv.cfg.Moved {
@@ -55,15 +56,13 @@ func (c *conn) gather() (list []pipelined) {
 		return nil
 	}
 	most, size, last := c.pipelineBytes(), 0, 0
-	add := func(cmd *command, r *request) bool {
-		if size += statemachine.EncodedSize(r.cmd); size > most || !r.cmd.Op.InPipeline() {
+	add := func(cmd *row, r *command.Request) bool {
+		if size += statemachine.EncodedSize(r.Cmd); size > most || !r.Cmd.Op.InPipeline() {
 			return false
 		}
-		p := pipelined{cmd: cmd, told: cmd, aux: r.aux, waits: r.waits, inner: r.cmd, encoded: c.encode(&r.cmd)}
-		if p.inner.Args = nil; r.told != nil {
-			p.told = r.told
-		}
-		if r.waits {
+		p := pipelined{cmd: cmd, spec: r.Spec, aux: r.Aux, waits: r.Blocks, inner: r.Cmd, encoded: c.encode(&r.Cmd)}
+		p.inner.Args = nil
+		if r.Blocks {
 			last = len(list)
 		}
 		if len(list) == leastLookahead {
@@ -80,7 +79,7 @@ func (c *conn) gather() (list []pipelined) {
 		if text != "" || !c.joinsPipeline(cmd, args) {
 			break
 		}
-		if r := c.start(args); r.parse(cmd) != "" || r.done != nil || !add(cmd, r) {
+		if c.req.Prepare(&cmd.Spec, args, c.caller()) != "" || !add(cmd, &c.req) {
 			break
 		}
 	}
@@ -118,7 +117,7 @@ func (c *conn) runAhead() (answered, ok bool) {
 			c.commands++
 			c.newest, c.running = p.cmd, p.cmd
 			p.cmd.stats.calls.Add(1)
-			c.srv.show(c, c.selected.db, p.cmd, args)
+			c.srv.show(c, c.selected.DB, p.cmd, args)
 			if !p.waits && c.srv.slowlog.threshold.Load() >= 0 {
 				c.slow = c.srv.slowlog.begin(c, args)
 				c.slow.at = began
@@ -137,7 +136,7 @@ func (c *conn) runAhead() (answered, ok bool) {
 
 // answerPipelined answers a command with the first of results, and returns the others. Only the last one can be large.
 func (c *conn) answerPipelined(p *pipelined, results []byte, last bool) (rest []byte) {
-	s, pops := slot{aux: p.aux, proto: int8(c.w.Proto), ran: p.cmd, slow: c.slow}, p.waits && p.cmd.group != "stream"
+	s, pops := slot{aux: p.aux, proto: int8(c.w.Proto), ran: p.cmd, slow: c.slow}, p.waits && p.cmd.Group != "stream"
 	if !last {
 		rest = statemachine.SkipResult(results)
 	}
@@ -146,6 +145,6 @@ func (c *conn) answerPipelined(p *pipelined, results []byte, last bool) (rest []
 		c.notePopped(p.inner, result)
 	}
 	c.slow = nil
-	c.answerPaged(p.told, s, result)
+	c.answerPaged(p.spec, s, result)
 	return rest
 }

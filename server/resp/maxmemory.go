@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/node"
-	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -51,20 +50,4 @@ func (c *conn) setMaxMemory(cmd statemachine.Command) bool {
 	// CONFIG GET answers from this node's state. A linearizable read waits until that has the change.
 	c.await(node.Read, statemachine.AppendCommand(nil, statemachine.Command{Op: statemachine.OpDBSize}))
 	return true
-}
-
-// parseFreq asks the state machine only whether the key exists, since counts are not replicated.
-func parseFreq(r *request) string {
-	r.aux = statemachine.UsageKey(r.selected.db, string(r.args[2]))
-	return keyAt2(statemachine.OpEncoding)(r)
-}
-
-func tellFreq(srv *Server, w *wire.Writer, res statemachine.Result, sl *slot) {
-	if res.Kind != statemachine.ResultNil && srv.cfg.Frequency != nil {
-		if count, ok := srv.cfg.Frequency(sl.aux); ok {
-			w.Int(int64(count))
-			return
-		}
-	}
-	tellNotTracked(errNoFreq)(srv, w, res, sl)
 }

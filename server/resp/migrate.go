@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -19,19 +20,19 @@ import (
 const (
 	migrateAttempts = 5   // to move a key that keeps changing
 	migrateWindow   = 100 // commands in flight; their replies must fit into the socket's buffer
-	migrateKeyUse   = kRW | kAccess | kDelete
+	migrateKeyUse   = command.RW | command.Access | command.Delete
 )
 
 func init() { register(migrateCommands) }
 
-func migrateCommands() []command {
-	return []command{{
-		name: "migrate", arity: -6, flags: fWrite | fSecret | fNoMulti | fNoScript, acl: catKeyspace | catDangerous,
-		keys:  keyAt(3, migrateKeyUse).and(keySpecs{{use: migrateKeyUse | kIncomplete, keyword: "KEYS", first: -2, last: -1, step: 1}}),
-		group: "generic", since: "2.6.0", cost: "O(n) in the values", findKeys: migrateKeys, run: migrate,
-		syntax:  "host port key destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] [KEYS key [key ...]]",
-		summary: "Move keys to Redis or another cluster; a key that is written meanwhile is not deleted",
-	}}
+func migrateCommands(*Server) []row {
+	return []row{{Spec: command.Spec{Name: "migrate", Arity: -6,
+		Flags: command.Write | command.Secret | command.NoMulti | command.NoScript,
+		ACL:   command.CatKeyspace | command.CatDangerous,
+		Keys:  command.KeyAt(3, migrateKeyUse).And(command.KeySpecs{{Use: migrateKeyUse | command.Incomplete, Keyword: "KEYS", First: -2, Last: -1, Step: 1}}),
+		Group: "generic", Since: "2.6.0", Cost: "O(n) in the values", FindKeys: migrateKeys,
+		Syntax:  "host port key destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] [KEYS key [key ...]]",
+		Summary: "Move keys to Redis or another cluster; a key that is written meanwhile is not deleted"}, run: migrate}}
 }
 
 // migrateOptions are the optional arguments of MIGRATE.
@@ -45,16 +46,16 @@ func parseMigrateOptions(args [][]byte) (o migrateOptions, text string) {
 	o.first, o.end = 3, 4
 	for i := 6; i < len(args); i++ {
 		switch option, rest := args[i], args[i+1:]; {
-		case is(option, "copy"):
+		case command.Is(option, "copy"):
 			o.copy = true
-		case is(option, "replace"):
+		case command.Is(option, "replace"):
 			o.replace = true
-		case is(option, "auth") && len(rest) >= 1:
+		case command.Is(option, "auth") && len(rest) >= 1:
 			o.credentials, i = rest[:1], i+1
-		case is(option, "auth2") && len(rest) >= 2:
+		case command.Is(option, "auth2") && len(rest) >= 2:
 			o.credentials, i = rest[:2], i+2
-		case !is(option, "keys"):
-			return o, errSyntax
+		case !command.Is(option, "keys"):
+			return o, command.ErrSyntax
 		case len(args[3]) > 0:
 			return o, "ERR When using MIGRATE KEYS option, the key argument must be set to the empty string"
 		default:
@@ -65,7 +66,7 @@ func parseMigrateOptions(args [][]byte) (o migrateOptions, text string) {
 	return o, ""
 }
 
-func migrateKeys(args [][]byte, visit keyVisitor) {
+func migrateKeys(args [][]byte, visit command.KeyVisitor) {
 	o, _ := parseMigrateOptions(args)
 	for i := o.first; i < o.end; i++ {
 		if !visit(i, migrateKeyUse) {
@@ -103,9 +104,9 @@ func migrate(c *conn, args [][]byte) bool {
 	switch {
 	case text != "":
 	case !validDB || !validTimeout:
-		text = errInteger
-	case c.selected.failed:
-		text = errNoDatabase
+		text = command.ErrInteger
+	case c.selected.Failed:
+		text = command.ErrNoDatabase
 	default:
 		if keys, text = m.dump(args[m.first:m.end]); len(keys) > 0 {
 			text = m.run(net.JoinHostPort(string(args[1]), string(args[2])), args[4], keys)
@@ -153,7 +154,7 @@ func (m *keyMove) run(addr string, db []byte, keys []dumpedKey) string {
 			keys, _ = m.dump(changed)
 		}
 		if len(keys) < len(changed) {
-			return "ERR key '" + clip(changed[0], 128) + "' changed during MIGRATE and was not moved; the target has an older copy, so retry with REPLACE"
+			return "ERR key '" + command.Clip(changed[0], 128) + "' changed during MIGRATE and was not moved; the target has an older copy, so retry with REPLACE"
 		}
 	}
 }
@@ -168,7 +169,7 @@ func (m *keyMove) await(kind node.Kind, cmd statemachine.Command) (statemachine.
 }
 
 func (m *keyMove) encode(op statemachine.Op, keys ...[]byte) []byte {
-	return statemachine.AppendCommand(nil, statemachine.Command{Op: op, DB: m.c.selected.db, Args: keys})
+	return statemachine.AppendCommand(nil, statemachine.Command{Op: op, DB: m.c.selected.DB, Args: keys})
 }
 
 // dump atomically reads those of the keys that exist.
@@ -239,7 +240,7 @@ func (m *keyMove) deleteUnchanged(keys []dumpedKey) (changed [][]byte, text stri
 	var names [][]byte
 	for _, key := range keys {
 		names = append(names, key.name)
-		block.Args = append(block.Args, key.name, statemachine.AppendTokenIn(nil, key.version, m.c.selected.db))
+		block.Args = append(block.Args, key.name, statemachine.AppendTokenIn(nil, key.version, m.c.selected.DB))
 	}
 	block.Args = append(block.Args, m.encode(statemachine.OpDel, names...))
 	switch res, text := m.await(node.Write, block); {

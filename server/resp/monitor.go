@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -36,8 +37,8 @@ func (c *conn) unmonitor() {
 }
 
 // show tells monitors of a request, or of a command that a script runs here: then by is nil.
-func (s *Server) show(by *conn, db statemachine.DB, cmd *command, args [][]byte) {
-	if !s.monitored.Load() || cmd.flags&(fSecret|fAdmin) != 0 {
+func (s *Server) show(by *conn, db statemachine.DB, cmd *row, args [][]byte) {
+	if !s.monitored.Load() || cmd.Flags&(command.Secret|command.Admin) != 0 {
 		return
 	}
 	who := "lua"

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -60,7 +61,7 @@ func carve[T any](free *[]T, n int) (cut []T) {
 
 // queued is a command of a block.
 type queued struct {
-	cmd  *command
+	cmd  *row
 	args [][]byte
 }
 
@@ -79,19 +80,25 @@ const (
 
 func init() { register(multiCommands) }
 
-func multiCommands() []command {
-	return []command{
-		{name: "multi", arity: 1, flags: fLoading | fFast | fNoScript | fNow, group: "transactions", since: "1.2.0", cost: "O(1)",
-			summary: "Start a transaction", local: beginMulti},
-		{name: "exec", arity: -1, flags: fLoading | fNoScript | fNow, group: "transactions", since: "1.2.0", cost: "that of the commands",
-			syntax:  "[ONCE session sequence]",
-			summary: "Run the transaction atomically unless a watched key changed; with ONCE (needs permission for that command), exactly once per session and sequence number", run: exec, tell: tellBlock},
-		{name: "discard", arity: 1, flags: fLoading | fFast | fNoScript | fNow, group: "transactions", since: "2.0.0", cost: "O(1)",
-			summary: "Discard the transaction and unwatch all keys", local: discard},
-		{name: "watch", arity: -2, flags: fLoading | fFast | fNoScript | fNow, keys: keyRange(1, -1, 1, kRO), group: "transactions", since: "2.2.0", cost: "O(n) in the keys",
-			syntax: "key [key ...]", summary: "Abort the next transaction if one of these keys changes", run: watch},
-		{name: "unwatch", arity: 1, flags: fLoading | fFast | fNoScript, group: "transactions", since: "2.2.0", cost: "O(1)",
-			summary: "Unwatch all keys", local: func(c *conn, _ [][]byte) { c.watches, c.watchBytes = nil, 0; c.w.Status("OK") }},
+func multiCommands(*Server) []row {
+	return []row{
+		{Spec: command.Spec{Name: "multi", Arity: 1,
+			Flags: command.Loading | command.Fast | command.NoScript | command.Immediate, Group: "transactions",
+			Since: "1.2.0", Cost: "O(1)", Summary: "Start a transaction"}, local: beginMulti},
+		{Spec: command.Spec{Name: "exec", Arity: -1, Flags: command.Loading | command.NoScript | command.Immediate,
+			Group: "transactions", Since: "1.2.0", Cost: "that of the commands", Syntax: "[ONCE session sequence]",
+			Summary: "Run the transaction atomically unless a watched key changed; with ONCE (needs permission for that command), exactly once per session and sequence number"},
+			run: exec},
+		{Spec: command.Spec{Name: "discard", Arity: 1,
+			Flags: command.Loading | command.Fast | command.NoScript | command.Immediate, Group: "transactions",
+			Since: "2.0.0", Cost: "O(1)", Summary: "Discard the transaction and unwatch all keys"}, local: discard},
+		{Spec: command.Spec{Name: "watch", Arity: -2,
+			Flags: command.Loading | command.Fast | command.NoScript | command.Immediate,
+			Keys:  command.KeyRange(1, -1, 1, command.RO), Group: "transactions", Since: "2.2.0", Cost: "O(n) in the keys",
+			Syntax: "key [key ...]", Summary: "Abort the next transaction if one of these keys changes"}, run: watch},
+		{Spec: command.Spec{Name: "unwatch", Arity: 1, Flags: command.Loading | command.Fast | command.NoScript,
+			Group: "transactions", Since: "2.2.0", Cost: "O(1)", Summary: "Unwatch all keys"},
+			local: func(c *conn, _ [][]byte) { c.watches, c.watchBytes = nil, 0; c.w.Status("OK") }},
 	}
 }
 
@@ -122,7 +129,7 @@ func (c *conn) rejected(name []byte, text string) {
 		c.newest.stats.rejected.Add(1)
 	}
 	if c.multi != nil {
-		if is(name, "exec") {
+		if command.Is(name, "exec") {
 			c.endMulti()
 			text = "EXECABORT Transaction discarded because of: " + text
 		} else {
@@ -135,13 +142,13 @@ func (c *conn) rejected(name []byte, text string) {
 
 // queue puts a request into the block. The arguments are copied: they lie in the
 // room of the reader.
-func (c *conn) queue(cmd *command, args [][]byte) {
-	size, sizes := len(args), c.srv.sizes.Load()
+func (c *conn) queue(cmd *row, args [][]byte) {
+	size, sizes := len(args), c.srv.sizes()
 	for _, a := range args {
 		size += len(a)
 	}
 	switch {
-	case cmd.flags&fNoMulti != 0:
+	case cmd.Flags&command.NoMulti != 0:
 		c.rejected(args[0], "ERR Command not allowed inside a transaction")
 		return
 	case c.multi.bytes+size > sizes.Command || len(c.multi.list) >= sizes.count():
@@ -189,14 +196,14 @@ func watch(c *conn, args [][]byte) bool {
 		c.answer()
 		return true
 	}
-	if c.selected.failed {
-		c.w.Error(errNoDatabase)
+	if c.selected.Failed {
+		c.w.Error(command.ErrNoDatabase)
 		c.answer()
 		return true
 	}
 	size := 0
 	for _, key := range args[1:] {
-		if text := c.req.tooLong(key); text != "" {
+		if text := c.srv.env.CheckKey(key); text != "" {
 			c.w.Error(text)
 			c.answer()
 			return true
@@ -212,7 +219,7 @@ func watch(c *conn, args [][]byte) bool {
 	for i, key := range args[1:] {
 		keys[i] = string(key)
 	}
-	res, text, ok := c.await(node.Read, statemachine.AppendCommand(nil, statemachine.Command{Op: statemachine.OpWatch, DB: c.selected.db, Args: args[1:]}))
+	res, text, ok := c.await(node.Read, statemachine.AppendCommand(nil, statemachine.Command{Op: statemachine.OpWatch, DB: c.selected.DB, Args: args[1:]}))
 	if !ok {
 		return false
 	}
@@ -225,7 +232,7 @@ func watch(c *conn, args [][]byte) bool {
 		return true
 	}
 	for i, key := range keys {
-		c.watches = append(c.watches, watched{key, res.Array[i].Int, c.selected.db})
+		c.watches = append(c.watches, watched{key, res.Array[i].Int, c.selected.DB})
 	}
 	c.watchBytes += size
 	c.w.Status("OK")
@@ -233,12 +240,12 @@ func watch(c *conn, args [][]byte) bool {
 	return true
 }
 
-// part is a command of a block that runs.
+// part is a command of a running transaction.
 type part struct {
-	cmd   *command
+	spec  *command.Spec // formats its result
 	aux   uint64
-	local []byte   // the answer, if it is known already
-	run   [][]byte // arguments of one that this node answers
+	local []byte  // the reply, if it is known already
+	run   *queued // the request, if this node answers it
 }
 
 // exec runs the block.
@@ -252,7 +259,7 @@ func exec(c *conn, args [][]byte) bool {
 		return true
 	}
 	switch m := c.multi; {
-	case len(args) != 1 && (len(args) != 4 || !is(args[1], "once")):
+	case len(args) != 1 && (len(args) != 4 || !command.Is(args[1], "once")):
 		text = "EXECABORT Transaction discarded because of: ERR wrong number of arguments for 'exec' command"
 	case m.failed:
 		text = "EXECABORT Transaction discarded because of previous errors."
@@ -287,56 +294,49 @@ func exec(c *conn, args [][]byte) bool {
 	parts := make([]part, len(list))
 	waits, searches := false, false
 	draws := rand.NewPCG(uint64(session), seq)
-	selected := c.selected // the connection follows only if the transaction runs, see finish
+	caller := c.caller() // the connection follows its SELECT only if the transaction runs, see finish
 	for i, q := range list {
-		parts[i].cmd = q.cmd
 		if text := may(c.user, q.cmd, q.args); text != "" {
-			if q.cmd.flags&fSelects != 0 {
-				selected.failed, c.selected.failed = true, true
+			if q.cmd.Flags&command.Selects != 0 {
+				caller.Selected.Failed, c.selected.Failed = true, true
 			}
-			parts[i].local = c.made(func(w *wire.Writer) { w.Error(text) })
+			parts[i].local = errorReply(text)
 			continue
 		}
 		q.cmd.stats.calls.Add(1)
-		if q.cmd.flags&fSelects != 0 {
-			selected = c.srv.selectDB(q.args[1], new(wire.Writer))
+		if q.cmd.Flags&command.Selects != 0 {
+			caller.Selected = selectDB(c.srv.env, q.args[1], new(wire.Writer))
 		}
-		if q.cmd.parse == nil {
-			parts[i].run, waits = q.args, true
+		if q.cmd.Parse == nil {
+			parts[i].run, waits = &list[i], true
 			continue
 		}
-		r := c.start(q.args)
-		r.selected = selected
-		switch text := r.parse(q.cmd); {
-		case overLimit(text):
+		r := &c.req
+		switch text := r.Prepare(&q.cmd.Spec, q.args, caller); {
+		case command.OverLimit(text):
 			return c.abortExec(text)
 		case text != "":
-			parts[i].local = c.made(func(w *wire.Writer) { w.Error(text) })
-		case r.done != nil:
-			parts[i].local = c.made(r.done)
+			parts[i].local = errorReply(text)
 		default:
 			if seq != 0 {
-				r.cmd.Draw(draws.Uint64()) // a repetition of the block must be the same bytes
+				r.Cmd.Draw(draws.Uint64()) // a repetition of the block must be the same bytes
 			}
-			if q.cmd.isInfo() && c.srv.belowLevel(statemachine.DatabaseLevel) {
-				r.cmd = statemachine.Command{Op: statemachine.OpDBSize} // the transaction may enter the log of older nodes
+			if isInfo(&q.cmd.Spec) && c.srv.belowLevel(statemachine.DatabaseLevel) {
+				r.Cmd = statemachine.Command{Op: statemachine.OpDBSize} // the transaction may enter the log of older nodes
 			}
-			searches = searches || r.cmd.Op == statemachine.OpZSearch
+			searches = searches || r.Cmd.Op == statemachine.OpZSearch
 			switch {
-			case r.cmd.Op == statemachine.OpEval:
+			case r.Cmd.Op == statemachine.OpEval:
 				block.Op = statemachine.OpEvalBlock
-			case !r.cmd.Op.ReadOnly() && block.Op == statemachine.OpReadBlock:
+			case !r.Cmd.Op.ReadOnly() && block.Op == statemachine.OpReadBlock:
 				block.Op = statemachine.OpBlock
 			}
 			c.auditQueued(q, len(block.Args)-2*len(watches))
-			parts[i].aux = r.aux
-			if r.told != nil {
-				parts[i].cmd = r.told
-			}
-			block.Args = append(block.Args, statemachine.AppendCommand(carve(&m.freeData, statemachine.EncodedSize(r.cmd))[:0], r.cmd))
+			parts[i].spec, parts[i].aux = r.Spec, r.Aux
+			block.Args = append(block.Args, statemachine.AppendCommand(carve(&m.freeData, statemachine.EncodedSize(r.Cmd))[:0], r.Cmd))
 		}
 	}
-	if most := c.srv.sizes.Load().Command; statemachine.EncodedSize(block) > most || len(block.Args) > statemachine.MaxArgs {
+	if most := c.srv.sizes().Command; statemachine.EncodedSize(block) > most || len(block.Args) > statemachine.MaxArgs {
 		return c.abortExec(fmt.Sprintf("ERR with its watched keys the transaction is above the limit of %d commands or %d bytes (limits.command_bytes)", statemachine.MaxArgs, most))
 	}
 	if seq != 0 && block.Op == statemachine.OpReadBlock {
@@ -356,14 +356,15 @@ func exec(c *conn, args [][]byte) bool {
 		return true
 	}
 	if waits {
-		return c.execAndWait(block, parts, selected != c.selected)
+		return c.execAndWait(block, parts, caller.Selected != c.selected)
 	}
-	r := c.start(args)
-	block.Args = append(r.cmd.Args, block.Args...) // the request outlives m
-	r.cmd = block
-	r.stale = c.stale && len(watches) == 0
-	r.parts = parts
-	c.request(c.srv.table.byName["exec"], r)
+	cmd, r := c.srv.table.byName["exec"], &c.req
+	r.Reset(&cmd.Spec, args, c.caller())
+	block.Args = append(r.Cmd.Args, block.Args...) // the request outlives m
+	r.Cmd = block
+	r.Stale = c.stale && len(watches) == 0
+	c.request(cmd, r)
+	c.slots[len(c.slots)-1].parts = parts
 	return true
 }
 
@@ -418,9 +419,9 @@ func (c *conn) finish(parts []part, results []statemachine.Result) {
 		case p.local != nil:
 			c.w.Raw(p.local)
 		case p.run != nil:
-			p.cmd.local(c, p.run)
+			p.run.cmd.local(c, p.run.args)
 		case len(results) > 0:
-			tellOne(c.srv, &c.w, p.cmd, results[0], &slot{aux: p.aux, proto: int8(c.w.Proto)})
+			p.spec.WriteReply(c.srv.env, &c.w, &results[0], p.aux)
 			results = results[1:]
 		default:
 			c.w.Error("ERR node answered fewer commands than the block has")
@@ -429,21 +430,20 @@ func (c *conn) finish(parts []part, results []statemachine.Result) {
 	c.answer()
 }
 
-// tellBlock writes the result of a block without commands of this node's own.
-func tellBlock(s *Server, w *wire.Writer, res statemachine.Result, sl *slot) {
+// replyTransaction writes the result of a transaction that has no local commands.
+func replyTransaction(env *command.Env, w *wire.Writer, res *statemachine.Result, parts []part) {
 	if res.Kind != statemachine.ResultArray {
 		w.NullArray()
 		return
 	}
 	results := res.Array
-	w.Array(len(sl.parts))
-	for _, p := range sl.parts {
+	w.Array(len(parts))
+	for _, p := range parts {
 		switch {
 		case p.local != nil:
 			w.Raw(p.local)
 		case len(results) > 0:
-			sl.aux = p.aux // EXEC has none of its own
-			tellOne(s, w, p.cmd, results[0], sl)
+			p.spec.WriteReply(env, w, &results[0], p.aux)
 			results = results[1:]
 		default:
 			w.Error("ERR node answered fewer commands than the block has")
@@ -451,10 +451,10 @@ func tellBlock(s *Server, w *wire.Writer, res statemachine.Result, sl *slot) {
 	}
 }
 
-// made is what f writes, in the connection's version of the protocol.
-func (c *conn) made(f func(w *wire.Writer)) []byte {
-	w := wire.Writer{Proto: c.w.Proto}
-	f(&w)
+// errorReply returns the encoded form of an error.
+func errorReply(text string) []byte {
+	var w wire.Writer
+	w.Error(text)
 	return w.Bytes()
 }
 
@@ -497,15 +497,4 @@ func (c *conn) await(kind node.Kind, data []byte) (res statemachine.Result, text
 		text = string(res.Bytes)
 	}
 	return res, text, ok
-}
-
-// start readies the room for a request that is parsed next.
-func (c *conn) start(args [][]byte) *request {
-	r := &c.req
-	r.args, r.user, r.stale, r.aux, r.done, r.told, r.then, r.parts, r.waits = args, c.user, c.stale, 0, nil, nil, nil, nil, false
-	if cap(r.cmd.Args) > 1<<14 {
-		r.cmd.Args = nil // it would pin a large request
-	}
-	r.cmd, r.selected = statemachine.Command{Args: r.cmd.Args[:0]}, c.selected
-	return r
 }

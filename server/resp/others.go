@@ -8,6 +8,7 @@ import (
 	"time"
 
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -78,7 +79,7 @@ func (s *Server) Answer(question []byte) []byte {
 		bulks(&w, s.hub.names(channelPattern, nil))
 	case word == "place" && len(args) == 1:
 		id, _ := strconv.ParseUint(args[0].Text(), 10, 64)
-		if after, ok := s.cursors.find(id); ok {
+		if after, ok := s.env.Cursors.Find(id); ok {
 			w.BulkString(after)
 		} else {
 			w.Null()
@@ -144,9 +145,9 @@ func (s *Server) everywhere(list []string, question ...string) []string {
 	return slices.Compact(list)
 }
 
-func (k channelKind) listChannels(c *conn, args [][]byte) {
+func (k channelKind) listChannels(s *Server, w *wire.Writer, args [][]byte) {
 	if len(args) > 3 {
-		c.w.Error(arityText(c.srv.table.byName["pubsub"].sub(args[1])))
+		w.Error(s.table.byName["pubsub"].sub(args[1]).ArityError())
 		return
 	}
 	question, pattern := []string{k.word("channels")}, []byte(nil)
@@ -154,45 +155,42 @@ func (k channelKind) listChannels(c *conn, args [][]byte) {
 		if pattern = args[2]; pattern == nil {
 			pattern = []byte{}
 		}
-		if text := patternTooLong(pattern); text != "" {
-			c.w.Error(text)
+		if text := command.CheckPattern(pattern); text != "" {
+			w.Error(text)
 			return
 		}
 		question = append(question, string(pattern))
 	}
-	bulks(&c.w, c.srv.everywhere(c.srv.hub.names(k, pattern), question...))
+	bulks(w, s.everywhere(s.hub.names(k, pattern), question...))
 }
 
-func pubsubNumPat(c *conn, _ [][]byte) {
-	c.w.Int(int64(len(c.srv.everywhere(c.srv.hub.names(channelPattern, nil), "patterns"))))
+func pubsubNumPat(s *Server, w *wire.Writer, _ [][]byte) {
+	w.Int(int64(len(s.everywhere(s.hub.names(channelPattern, nil), "patterns"))))
 }
 
-func (k channelKind) countSubscribers(c *conn, args [][]byte) {
+func (k channelKind) countSubscribers(s *Server, w *wire.Writer, args [][]byte) {
 	names, question := args[2:], []string{k.word("numsub")}
 	counts := make([]int64, len(names))
 	for i, name := range names {
-		counts[i] = int64(c.srv.hub.subscribed(k, name))
+		counts[i] = int64(s.hub.subscribed(k, name))
 		question = append(question, string(name))
 	}
 	if len(names) > 0 {
-		for _, v := range c.srv.others(question...) {
+		for _, v := range s.others(question...) {
 			for i := range min(len(counts), len(v.Array)) {
 				counts[i] += v.Array[i].Int
 			}
 		}
 	}
-	c.w.Array(2 * len(names))
+	w.Array(2 * len(names))
 	for i, name := range names {
-		c.w.Bulk(name)
-		c.w.Int(counts[i])
+		w.Bulk(name)
+		w.Int(counts[i])
 	}
 }
 
-// place finds where a scan stands: at this node, or at the one that gave the cursor.
-func (s *Server) place(id uint64) (after string, ok bool) {
-	if after, ok = s.cursors.find(id); ok {
-		return after, true
-	}
+// remoteCursor asks the other nodes for a SCAN cursor.
+func (s *Server) remoteCursor(id uint64) (after string, ok bool) {
 	for _, v := range s.others("place", strconv.FormatUint(id, 10)) {
 		if v.Kind == wire.KindBulk {
 			return v.Text(), true

@@ -10,20 +10,22 @@ import (
 
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 )
 
 // pauseCommands are subcommands of CLIENT. Any node accepts writes, so a pause goes to all of them.
-func pauseCommands() []*command {
-	const flags = fLocal | fCluster | fAdmin | fLoading | fNoScript | fBlocks
-	return []*command{
-		{name: "pause", arity: -3, flags: flags, since: "3.0.0", cost: "O(1)", syntax: "timeout [WRITE | ALL]",
-			summary: "Delay writes, or all commands, on every reachable node for timeout milliseconds", local: clientPause},
-		{name: "unpause", arity: 2, flags: flags | fNoPause, since: "6.2.0", cost: "O(1)", summary: "End a pause on every reachable node",
-			local: func(c *conn, _ [][]byte) {
-				c.srv.pause.now.Store(nil)
-				c.srv.others("unpause")
-				c.w.Status("OK")
-			}},
+func pauseCommands() []*row {
+	const flags = command.Local | command.Cluster | command.Admin | command.Loading | command.NoScript | command.FlushFirst
+	return []*row{
+		{Spec: command.Spec{Name: "pause", Arity: -3, Flags: flags, Since: "3.0.0", Cost: "O(1)",
+			Syntax:  "timeout [WRITE | ALL]",
+			Summary: "Delay writes, or all commands, on every reachable node for timeout milliseconds"}, local: clientPause},
+		{Spec: command.Spec{Name: "unpause", Arity: 2, Flags: flags | command.NoPause, Since: "6.2.0", Cost: "O(1)",
+			Summary: "End a pause on every reachable node"}, local: func(c *conn, _ [][]byte) {
+			c.srv.pause.now.Store(nil)
+			c.srv.others("unpause")
+			c.w.Status("OK")
+		}},
 	}
 }
 
@@ -69,11 +71,11 @@ func (p *pause) extend(millis int64, all bool) {
 
 func clientPause(c *conn, args [][]byte) {
 	millis, ok := wire.ParseInt(args[2])
-	all := len(args) == 3 || is(args[3], "all")
+	all := len(args) == 3 || command.Is(args[3], "all")
 	switch {
 	case len(args) > 4:
-		c.w.Error(wrongSubcommand(args))
-	case !all && !is(args[3], "write"):
+		c.w.Error(command.WrongSubcommand(args))
+	case !all && !command.Is(args[3], "write"):
 		c.w.Error("ERR CLIENT PAUSE mode must be WRITE or ALL")
 	case !ok || millis > math.MaxInt64/int64(time.Millisecond):
 		c.w.Error("ERR timeout is not an integer or out of range")
@@ -87,19 +89,19 @@ func clientPause(c *conn, args [][]byte) {
 }
 
 // paused reports whether cmd must wait. Clients can always authenticate and end the pause.
-func (c *conn) paused(cmd *command) bool {
+func (c *conn) paused(cmd *row) bool {
 	p := c.srv.pause.current()
 	switch {
-	case p == nil || c.user == nil || cmd.flags&(fNoAuth|fNoPause) != 0:
+	case p == nil || c.user == nil || cmd.Flags&(command.NoAuth|command.NoPause) != 0:
 		return false
-	case p.all || cmd.flags&fWrite != 0:
+	case p.all || cmd.Flags&command.Write != 0:
 		return true
 	}
-	return cmd.name == "exec" && c.multi != nil && slices.ContainsFunc(c.multi.list, func(q queued) bool { return q.cmd.flags&fWrite != 0 })
+	return cmd.Name == "exec" && c.multi != nil && slices.ContainsFunc(c.multi.list, func(q queued) bool { return q.cmd.Flags&command.Write != 0 })
 }
 
 // handleAfterPause waits for the pause to end, then handles the request. A client that disconnects first runs nothing.
-func (c *conn) handleAfterPause(cmd *command, args [][]byte) bool {
+func (c *conn) handleAfterPause(cmd *row, args [][]byte) bool {
 	args = slices.Clone(args)
 	for i := range args {
 		args[i] = bytes.Clone(args[i]) // watch reuses the read buffer

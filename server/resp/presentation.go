@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/node"
+	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 )
 
 // Presentation is the kind of Redis server that a Server appears to be.
@@ -31,34 +33,30 @@ func (s *Server) presentedStatus() node.Status {
 func (cfg *Config) answersSentinel() bool { return !cfg.NoSentinel || cfg.Presentation == AsSentinel }
 
 // commands returns the commands of the server's presentation.
-func (cfg *Config) commands() *table {
-	t := newTable()
+func (s *Server) commands() *table {
+	cfg, t := &s.cfg, newTable(s)
 	if !cfg.answersSentinel() {
-		t.remove(func(c *command) bool { return c.group == "sentinel" })
+		t.remove(func(c *row) bool { return c.Group == "sentinel" })
 	}
 	switch cfg.Presentation {
 	case AsStandalone:
 		for _, sub := range t.byName["cluster"].subs {
-			sub.answerWith(func(c *conn, _ [][]byte) { c.w.Error("ERR This instance has cluster support disabled") })
+			sub.answerWith(func(_ *Server, w *wire.Writer, _ [][]byte) {
+				w.Error("ERR This instance has cluster support disabled")
+			})
 		}
 	case AsSentinel:
 		keep := strings.Fields(`auth client client|getname client|id client|info client|setinfo client|setname command command|count command|docs
 			command|info echo hello info ping psubscribe punsubscribe quit reset role sentinel subscribe unsubscribe`)
-		t.remove(func(c *command) bool { return c.group != "sentinel" && !slices.Contains(keep, c.fullName()) })
+		t.remove(func(c *row) bool { return c.Group != "sentinel" && !slices.Contains(keep, c.FullName()) })
 		t.byName["info"].answerWith(sentinelInfo)
 		t.byName["role"].answerWith(sentinelRole)
 	}
 	return t
 }
 
-// answerWith replaces the handler of a row with a local one.
-func (c *command) answerWith(local func(*conn, [][]byte)) {
-	c.local, c.parse, c.run = local, nil, nil
-	c.flags = c.flags&^(fRead|fWrite) | fLocal
-}
-
 // remove deletes the commands and subcommands for which drop returns true.
-func (t *table) remove(drop func(*command) bool) {
+func (t *table) remove(drop func(*row) bool) {
 	t.list = slices.DeleteFunc(t.list, drop)
 	for name, c := range t.byName {
 		if c.subs = slices.DeleteFunc(c.subs, drop); drop(c) {
@@ -67,25 +65,25 @@ func (t *table) remove(drop func(*command) bool) {
 	}
 }
 
-func sentinelRole(c *conn, _ [][]byte) {
-	c.w.Array(2)
-	c.w.BulkString("sentinel")
-	c.w.Array(1)
-	c.w.BulkString(c.srv.cfg.MasterName)
+func sentinelRole(s *Server, w *wire.Writer, _ [][]byte) {
+	w.Array(2)
+	w.BulkString("sentinel")
+	w.Array(1)
+	w.BulkString(s.cfg.MasterName)
 }
 
 // sentinelInfo is INFO with the sections server and sentinel.
-func sentinelInfo(c *conn, args [][]byte) {
+func sentinelInfo(s *Server, w *wire.Writer, args [][]byte) {
 	wants := func(section string) bool {
 		return len(args) == 1 || slices.ContainsFunc(args[1:], func(a []byte) bool {
-			return is(a, section) || is(a, "all") || is(a, "default") || is(a, "everything")
+			return command.Is(a, section) || command.Is(a, "all") || command.Is(a, "default") || command.Is(a, "everything")
 		})
 	}
-	t := c.srv.topology()
+	t := s.topology()
 	var sections []string
 	if wants("server") {
 		sections = append(sections, fmt.Sprintf("# Server\r\nredis_version:%s\r\nredis_mode:%s\r\nraftkv_version:%s\r\nrun_id:%s\r\nuptime_in_seconds:%d\r\n",
-			redisVersion, c.srv.mode(), c.srv.cfg.Version, clusterID(t.ID), int64(t.UptimeSeconds)))
+			redisVersion, s.mode(), s.cfg.Version, clusterID(t.ID), int64(t.UptimeSeconds)))
 	}
 	if wants("sentinel") {
 		status := "sdown"
@@ -93,7 +91,7 @@ func sentinelInfo(c *conn, args [][]byte) {
 			status = "ok"
 		}
 		sections = append(sections, fmt.Sprintf("# Sentinel\r\nsentinel_masters:1\r\nsentinel_tilt:0\r\nmaster0:name=%s,status=%s,address=%s,slaves=%d,sentinels=%d\r\n",
-			c.srv.cfg.MasterName, status, joined(t.master.Client), len(c.srv.replicas(t)), len(t.Members)))
+			s.cfg.MasterName, status, joined(t.master.Client), len(s.replicas(t)), len(t.Members)))
 	}
-	c.w.Verbatim(strings.Join(sections, "\r\n"))
+	w.Verbatim(strings.Join(sections, "\r\n"))
 }

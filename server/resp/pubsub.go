@@ -13,6 +13,7 @@ import (
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/access"
 	"github.com/raftkv/raftkv/server/feed"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -25,34 +26,72 @@ import (
 func init() { register(pubsubCommands) }
 
 // pubsubCommands are about channels.
-func pubsubCommands() []command {
+func pubsubCommands(s *Server) []row {
 	names := func(args [][]byte) [][]byte { return args[1:] }
-	return []command{
-		{name: "subscribe", arity: -2, flags: fLocal | fPubSub | fLoading | fNoScript | fSubscribed | fPushes, group: "pubsub", since: "2.0.0", cost: "O(n) in the channels", syntax: "channel [channel ...]",
-			summary: "Subscribe to channels; receives messages published on any node", channels: names, local: func(c *conn, args [][]byte) { c.subscribe(args, plainChannel) }},
-		{name: "psubscribe", arity: -2, flags: fLocal | fPubSub | fLoading | fNoScript | fSubscribed | fPushes | fPatterns, group: "pubsub", since: "2.0.0", cost: "O(n) in the patterns", syntax: "pattern [pattern ...]",
-			summary: "Subscribe to the channels that match patterns", channels: names, local: func(c *conn, args [][]byte) { c.subscribe(args, channelPattern) }},
-		{name: "unsubscribe", arity: -1, flags: fLocal | fPubSub | fLoading | fNoScript | fSubscribed | fPushes, group: "pubsub", since: "2.0.0", cost: "O(n) in the channels", syntax: "[channel [channel ...]]",
-			summary: "Unsubscribe from the given channels, or from all", local: func(c *conn, args [][]byte) { c.unsubscribe(args, plainChannel) }},
-		{name: "punsubscribe", arity: -1, flags: fLocal | fPubSub | fLoading | fNoScript | fSubscribed | fPushes, group: "pubsub", since: "2.0.0", cost: "O(n) in the patterns", syntax: "[pattern [pattern ...]]",
-			summary: "Unsubscribe from the given patterns, or from all", local: func(c *conn, args [][]byte) { c.unsubscribe(args, channelPattern) }},
-		{name: "publish", arity: 3, flags: fWrite | fNoData | fPubSub | fFast, group: "pubsub", since: "2.0.0", cost: "O(n) in the subscribers", syntax: "channel message",
-			summary:  "Send a message to the subscribers of all nodes; returns how many of them are connected to this one",
-			channels: func(args [][]byte) [][]byte { return args[1:2] }, parse: parsePublish, tell: tellPublish},
-		{name: "ssubscribe", arity: -2, flags: fLocal | fPubSub | fLoading | fNoScript | fSubscribed | fPushes, keys: keyRange(1, -1, 1, kNotKey), group: "pubsub", since: "7.0.0", cost: "O(n) in the channels", syntax: "shardchannel [shardchannel ...]",
-			summary: "Subscribe to shard channels; receives messages published on any node", channels: names, local: func(c *conn, args [][]byte) { c.subscribe(args, shardChannel) }},
-		{name: "sunsubscribe", arity: -1, flags: fLocal | fPubSub | fLoading | fNoScript | fSubscribed | fPushes, keys: keyRange(1, -1, 1, kNotKey), group: "pubsub", since: "7.0.0", cost: "O(n) in the channels", syntax: "[shardchannel [shardchannel ...]]",
-			summary: "Unsubscribe from the given shard channels, or from all", local: func(c *conn, args [][]byte) { c.unsubscribe(args, shardChannel) }},
-		{name: "spublish", arity: 3, flags: fWrite | fNoData | fPubSub | fFast | fAnyNode, keys: keyAt(1, kNotKey), group: "pubsub", since: "7.0.0", cost: "O(n) in the subscribers", syntax: "shardchannel message",
-			summary:  "PUBLISH for a shard channel, which is separate from other channels and from patterns",
-			channels: func(args [][]byte) [][]byte { return args[1:2] }, parse: parseShardPublish, tell: tellPublish},
-		{name: "pubsub", arity: -2, group: "pubsub", since: "2.8.0", cost: "O(n)", summary: "Inspect subscriptions across the cluster", subs: []*command{
-			{name: "channels", arity: -2, flags: fLocal | fPubSub | fLoading | fBlocks, since: "2.8.0", cost: "O(n) in the channels", syntax: "[pattern]", summary: "List the channels that have subscribers", local: plainChannel.listChannels},
-			{name: "numpat", arity: 2, flags: fLocal | fPubSub | fLoading | fBlocks, since: "2.8.0", cost: "O(n) in the patterns", summary: "Count the patterns that are subscribed to", local: pubsubNumPat},
-			{name: "numsub", arity: -2, flags: fLocal | fPubSub | fLoading | fBlocks, since: "2.8.0", cost: "O(n) in the channels", syntax: "[channel [channel ...]]", summary: "Count the subscribers of channels", local: plainChannel.countSubscribers},
-			{name: "shardchannels", arity: -2, flags: fLocal | fPubSub | fLoading | fBlocks, since: "7.0.0", cost: "O(n) in the channels", syntax: "[pattern]", summary: "List the shard channels that have subscribers", local: shardChannel.listChannels},
-			{name: "shardnumsub", arity: -2, flags: fLocal | fPubSub | fLoading | fBlocks, since: "7.0.0", cost: "O(n) in the channels", syntax: "[shardchannel [shardchannel ...]]", summary: "Count the subscribers of shard channels", local: shardChannel.countSubscribers},
-			helpCommand(),
+	return []row{
+		{Spec: command.Spec{Name: "subscribe", Arity: -2,
+			Flags: command.Local | command.PubSub | command.Loading | command.NoScript | command.Subscribed | command.Pushes,
+			Group: "pubsub", Since: "2.0.0", Cost: "O(n) in the channels", Syntax: "channel [channel ...]",
+			Summary: "Subscribe to channels; receives messages published on any node", Channels: names},
+			local: func(c *conn, args [][]byte) { c.subscribe(args, plainChannel) }},
+		{Spec: command.Spec{Name: "psubscribe", Arity: -2,
+			Flags: command.Local | command.PubSub | command.Loading | command.NoScript | command.Subscribed | command.Pushes | command.Patterns,
+			Group: "pubsub", Since: "2.0.0", Cost: "O(n) in the patterns", Syntax: "pattern [pattern ...]",
+			Summary: "Subscribe to the channels that match patterns", Channels: names},
+			local: func(c *conn, args [][]byte) { c.subscribe(args, channelPattern) }},
+		{Spec: command.Spec{Name: "unsubscribe", Arity: -1,
+			Flags: command.Local | command.PubSub | command.Loading | command.NoScript | command.Subscribed | command.Pushes,
+			Group: "pubsub", Since: "2.0.0", Cost: "O(n) in the channels", Syntax: "[channel [channel ...]]",
+			Summary: "Unsubscribe from the given channels, or from all"},
+			local: func(c *conn, args [][]byte) { c.unsubscribe(args, plainChannel) }},
+		{Spec: command.Spec{Name: "punsubscribe", Arity: -1,
+			Flags: command.Local | command.PubSub | command.Loading | command.NoScript | command.Subscribed | command.Pushes,
+			Group: "pubsub", Since: "2.0.0", Cost: "O(n) in the patterns", Syntax: "[pattern [pattern ...]]",
+			Summary: "Unsubscribe from the given patterns, or from all"},
+			local: func(c *conn, args [][]byte) { c.unsubscribe(args, channelPattern) }},
+		{Spec: command.Spec{Name: "publish", Arity: 3,
+			Flags: command.Write | command.NoData | command.PubSub | command.Fast, Group: "pubsub", Since: "2.0.0",
+			Cost: "O(n) in the subscribers", Syntax: "channel message",
+			Summary:  "Send a message to the subscribers of all nodes; returns how many of them are connected to this one",
+			Channels: func(args [][]byte) [][]byte { return args[1:2] }, Parse: s.parsePublish, Reply: replyPublish}},
+		{Spec: command.Spec{Name: "ssubscribe", Arity: -2,
+			Flags: command.Local | command.PubSub | command.Loading | command.NoScript | command.Subscribed | command.Pushes,
+			Keys:  command.KeyRange(1, -1, 1, command.NotKey), Group: "pubsub", Since: "7.0.0", Cost: "O(n) in the channels",
+			Syntax:  "shardchannel [shardchannel ...]",
+			Summary: "Subscribe to shard channels; receives messages published on any node", Channels: names},
+			local: func(c *conn, args [][]byte) { c.subscribe(args, shardChannel) }},
+		{Spec: command.Spec{Name: "sunsubscribe", Arity: -1,
+			Flags: command.Local | command.PubSub | command.Loading | command.NoScript | command.Subscribed | command.Pushes,
+			Keys:  command.KeyRange(1, -1, 1, command.NotKey), Group: "pubsub", Since: "7.0.0", Cost: "O(n) in the channels",
+			Syntax: "[shardchannel [shardchannel ...]]", Summary: "Unsubscribe from the given shard channels, or from all"},
+			local: func(c *conn, args [][]byte) { c.unsubscribe(args, shardChannel) }},
+		{Spec: command.Spec{Name: "spublish", Arity: 3,
+			Flags: command.Write | command.NoData | command.PubSub | command.Fast | command.AnyNode,
+			Keys:  command.KeyAt(1, command.NotKey), Group: "pubsub", Since: "7.0.0", Cost: "O(n) in the subscribers",
+			Syntax:   "shardchannel message",
+			Summary:  "PUBLISH for a shard channel, which is separate from other channels and from patterns",
+			Channels: func(args [][]byte) [][]byte { return args[1:2] }, Parse: s.parseShardPublish, Reply: replyPublish}},
+		{Spec: command.Spec{Name: "pubsub", Arity: -2, Group: "pubsub", Since: "2.8.0", Cost: "O(n)",
+			Summary: "Inspect subscriptions across the cluster"}, subs: []*row{
+			{Spec: command.Spec{Name: "channels", Arity: -2,
+				Flags: command.Local | command.PubSub | command.Loading | command.FlushFirst, Since: "2.8.0",
+				Cost: "O(n) in the channels", Syntax: "[pattern]", Summary: "List the channels that have subscribers"},
+				answer: plainChannel.listChannels},
+			{Spec: command.Spec{Name: "numpat", Arity: 2,
+				Flags: command.Local | command.PubSub | command.Loading | command.FlushFirst, Since: "2.8.0",
+				Cost: "O(n) in the patterns", Summary: "Count the patterns that are subscribed to"}, answer: pubsubNumPat},
+			{Spec: command.Spec{Name: "numsub", Arity: -2,
+				Flags: command.Local | command.PubSub | command.Loading | command.FlushFirst, Since: "2.8.0",
+				Cost: "O(n) in the channels", Syntax: "[channel [channel ...]]", Summary: "Count the subscribers of channels"},
+				answer: plainChannel.countSubscribers},
+			{Spec: command.Spec{Name: "shardchannels", Arity: -2,
+				Flags: command.Local | command.PubSub | command.Loading | command.FlushFirst, Since: "7.0.0",
+				Cost: "O(n) in the channels", Syntax: "[pattern]", Summary: "List the shard channels that have subscribers"},
+				answer: shardChannel.listChannels},
+			{Spec: command.Spec{Name: "shardnumsub", Arity: -2,
+				Flags: command.Local | command.PubSub | command.Loading | command.FlushFirst, Since: "7.0.0",
+				Cost: "O(n) in the channels", Syntax: "[shardchannel [shardchannel ...]]",
+				Summary: "Count the subscribers of shard channels"}, answer: shardChannel.countSubscribers},
 		}},
 	}
 }
@@ -334,20 +373,26 @@ func (h *hub) size(kind channelKind) int {
 	return len(h.subs[kind])
 }
 
-func parsePublish(r *request) string {
-	if string(r.args[1]) == switchMaster { // Sentinel clients would take their password to any address that it names
+func (s *Server) parsePublish(r *command.Request) string {
+	if string(r.Args[1]) == switchMaster { // Sentinel clients would take their password to any address that it names
 		return "ERR the channel " + switchMaster + " is reserved for Sentinel events"
 	}
-	r.aux = uint64(r.srv.hub.receivers(r.args[1]))
-	return keyAnd(statemachine.OpPublish)(r)
+	if s != nil { // see newTable
+		r.Aux = uint64(s.hub.receivers(r.Args[1]))
+	}
+	return command.KeyAnd(statemachine.OpPublish)(r)
 }
 
-func parseShardPublish(r *request) string {
-	r.aux = uint64(r.srv.hub.subscribed(shardChannel, r.args[1]))
-	return keyAnd(statemachine.OpShardPublish)(r)
+func (s *Server) parseShardPublish(r *command.Request) string {
+	if s != nil { // see newTable
+		r.Aux = uint64(s.hub.subscribed(shardChannel, r.Args[1]))
+	}
+	return command.KeyAnd(statemachine.OpShardPublish)(r)
 }
 
-func tellPublish(_ *Server, w *wire.Writer, _ statemachine.Result, sl *slot) { w.Int(int64(sl.aux)) }
+func replyPublish(_ *command.Env, w *wire.Writer, _ statemachine.Result, aux uint64) {
+	w.Int(int64(aux))
+}
 
 // names are what a connection subscribed to.
 type names map[string]struct{}
@@ -381,9 +426,9 @@ func (c *conn) subscribe(args [][]byte, kind channelKind) {
 	behind := c.next + uint64(len(c.slots)) + 1 // the slot of this reply, and what comes before
 	for _, name := range args[1:] {
 		if _, has := (*mine)[string(name)]; !has {
-			text := c.req.tooLong(name)
+			text := c.srv.env.CheckKey(name)
 			if text == "" && kind == channelPattern {
-				text = patternTooLong(name)
+				text = command.CheckPattern(name)
 			}
 			if text == "" && c.subBytes+len(name) > maxSubscribedBytes {
 				text = "ERR this connection has subscriptions to names of " + strconv.Itoa(c.subBytes) + " bytes, and can't have more than " + strconv.Itoa(maxSubscribedBytes)

@@ -8,54 +8,82 @@ import (
 	"github.com/raftkv/raftkv/internal/jsonvalue"
 	"github.com/raftkv/raftkv/raft"
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
 func init() { register(raftCommands) }
 
 // raftCommands are for people and tools that run a cluster; Redis has none of them.
-func raftCommands() []command {
-	return []command{
-		{name: "raft", arity: -2, group: "raft", summary: "The cluster: status, members, leadership", subs: []*command{
-			{name: "status", arity: 2, flags: fLocal | fLoading | fNoScript, cost: "O(1)", summary: "Describe this node as JSON",
-				local: func(c *conn, _ [][]byte) { c.json(c.srv.backend.Status()) }},
-			{name: "view", arity: 2, flags: fLocal | fLoading | fNoScript | fBlocks, cost: "waits for the others, half a second at most", local: raftView,
-				summary: "Describe the whole cluster as it is now as JSON: each node's log, rates, latencies, disk and memory, and advice"},
-			{name: "members", arity: 2, flags: fLocal | fLoading | fNoScript, cost: "O(1)", summary: "List the members as JSON, as this node knows them",
-				local: func(c *conn, _ [][]byte) { c.json(c.srv.backend.Status().Members) }},
-			{name: "id", arity: 2, flags: fLocal | fLoading | fNoScript, cost: "O(1)", summary: "Get the cluster's UUID; empty before bootstrap",
-				local: func(c *conn, _ [][]byte) { c.w.BulkString(c.srv.backend.Status().Cluster) }},
-			{name: "scan", arity: -3, flags: fRead | fNoScript | fAnyNode, cost: "O(count)", syntax: "after [MATCH pattern] [COUNT count]",
-				summary: "List the keys after a key in byte order; returns the next cursor (empty at the end), then the keys",
-				parse:   parseRaftScan},
-			{name: "databases", arity: 2, flags: fRead | fNoScript | fAnyNode, cost: "O(n) in the databases",
-				summary: "List the non-empty databases: number, keys, keys with a TTL, and estimated mean TTL in milliseconds",
-				parse:   func(r *request) string { r.cmd.Op = statemachine.OpDatabases; return "" }},
-			{name: "value", arity: 3, flags: fRead | fNoScript | fAnyNode, keys: keyAt(2, kRO|kAccess), cost: "O(n) in the value", syntax: "key",
-				summary: "Get a value of any type as JSON, with its version and expiry", parse: keyAt2(statemachine.OpWhole), tell: tellValue},
-			{name: "store", arity: 4, flags: fWrite | fGrows | fNoScript | fNoMulti | fAnyNode, keys: keyAt(2, kRW|kAccess|kUpdate), cost: "O(n) in the value", syntax: "key document",
-				summary: "Replace a key with a JSON document (type, value, expires) as RAFT VALUE returns it", parse: parseStore, tell: tellStored},
-			{name: "xstate", arity: 4, flags: fWrite | fGrows | fNoScript, keys: keyAt(2, kRW|kUpdate), cost: "O(n log n) in the payload", syntax: "key serialized-value",
-				summary: "Merge counters, groups and pending entries into a stream, from the DUMP of a stream without entries; used by raftkv load", parse: parseXState},
-			{name: "member", arity: -4, flags: fLocal | fCluster | fAdmin | fNoScript | fBlocks, cost: "waits for the cluster",
-				syntax:  "ADD name peer-address [DRYRUN] | PROMOTE name [DRYRUN] | REMOVE name [DRYRUN]",
-				summary: "Add a learner, make it a voter, or remove a member; DRYRUN only says what would happen", local: member},
-			{name: "transfer", arity: -2, flags: fLocal | fCluster | fAdmin | fNoScript | fBlocks, cost: "waits for the cluster", syntax: "[name]",
-				summary: "Transfer leadership to the named node, or to the best candidate", local: transfer},
-			{name: "limits", arity: 2, flags: fRead | fNoData | fNoScript | fAnyNode, cost: "O(1)", summary: "List the cluster's limits with their values",
-				parse: func(r *request) string { r.cmd.Op = statemachine.OpLimits; return "" }, tell: tellLimits},
-			{name: "setlimit", arity: 4, flags: fWrite | fNoData | fAdmin | fNoScript | fNoMulti | fAnyNode | fAudit, cost: "O(1)", syntax: "name value",
-				summary: "Change one of the cluster's limits, durably and on all nodes", parse: parseSetLimit},
-			{name: "snapshot", arity: 2, flags: fLocal | fAdmin | fNoScript | fBlocks, cost: "O(n) in the state", summary: "Write a snapshot of this node now",
-				local: func(c *conn, _ [][]byte) {
+func raftCommands(*Server) []row {
+	return []row{
+		{Spec: command.Spec{Name: "raft", Arity: -2, Group: "raft", Summary: "The cluster: status, members, leadership"},
+			subs: []*row{
+				{Spec: command.Spec{Name: "status", Arity: 2, Flags: command.Local | command.Loading | command.NoScript,
+					Cost: "O(1)", Summary: "Describe this node as JSON"},
+					local: func(c *conn, _ [][]byte) { c.json(c.srv.backend.Status()) }},
+				{Spec: command.Spec{Name: "view", Arity: 2,
+					Flags:   command.Local | command.Loading | command.NoScript | command.FlushFirst,
+					Cost:    "waits for the others, half a second at most",
+					Summary: "Describe the whole cluster as it is now as JSON: each node's log, rates, latencies, disk and memory, and advice"},
+					local: raftView},
+				{Spec: command.Spec{Name: "members", Arity: 2, Flags: command.Local | command.Loading | command.NoScript,
+					Cost: "O(1)", Summary: "List the members as JSON, as this node knows them"},
+					local: func(c *conn, _ [][]byte) { c.json(c.srv.backend.Status().Members) }},
+				{Spec: command.Spec{Name: "id", Arity: 2, Flags: command.Local | command.Loading | command.NoScript,
+					Cost: "O(1)", Summary: "Get the cluster's UUID; empty before bootstrap"},
+					local: func(c *conn, _ [][]byte) { c.w.BulkString(c.srv.backend.Status().Cluster) }},
+				{Spec: command.Spec{Name: "scan", Arity: -3, Flags: command.Read | command.NoScript | command.AnyNode,
+					Cost: "O(count)", Syntax: "after [MATCH pattern] [COUNT count]",
+					Summary: "List the keys after a key in byte order; returns the next cursor (empty at the end), then the keys",
+					Parse:   parseRaftScan}},
+				{Spec: command.Spec{Name: "databases", Arity: 2, Flags: command.Read | command.NoScript | command.AnyNode,
+					Cost:    "O(n) in the databases",
+					Summary: "List the non-empty databases: number, keys, keys with a TTL, and estimated mean TTL in milliseconds",
+					Parse:   func(r *command.Request) string { r.Cmd.Op = statemachine.OpDatabases; return "" }}},
+				{Spec: command.Spec{Name: "value", Arity: 3, Flags: command.Read | command.NoScript | command.AnyNode,
+					Keys: command.KeyAt(2, command.RO|command.Access), Cost: "O(n) in the value", Syntax: "key",
+					Summary: "Get a value of any type as JSON, with its version and expiry",
+					Parse:   command.SubKey(statemachine.OpWhole), Reply: replyValue}},
+				{Spec: command.Spec{Name: "store", Arity: 4,
+					Flags: command.Write | command.DenyOOM | command.NoScript | command.NoMulti | command.AnyNode,
+					Keys:  command.KeyAt(2, command.RW|command.Access|command.Update), Cost: "O(n) in the value",
+					Syntax:  "key document",
+					Summary: "Replace a key with a JSON document (type, value, expires) as RAFT VALUE returns it",
+					Parse:   parseStore, Reply: command.ReplyStored}},
+				{Spec: command.Spec{Name: "xstate", Arity: 4, Flags: command.Write | command.DenyOOM | command.NoScript,
+					Keys: command.KeyAt(2, command.RW|command.Update), Cost: "O(n log n) in the payload",
+					Syntax:  "key serialized-value",
+					Summary: "Merge counters, groups and pending entries into a stream, from the DUMP of a stream without entries; used by raftkv load",
+					Parse:   command.ParseXState}},
+				{Spec: command.Spec{Name: "member", Arity: -4,
+					Flags:   command.Local | command.Cluster | command.Admin | command.NoScript | command.FlushFirst,
+					Cost:    "waits for the cluster",
+					Syntax:  "ADD name peer-address [DRYRUN] | PROMOTE name [DRYRUN] | REMOVE name [DRYRUN]",
+					Summary: "Add a learner, make it a voter, or remove a member; DRYRUN only says what would happen"},
+					local: member},
+				{Spec: command.Spec{Name: "transfer", Arity: -2,
+					Flags: command.Local | command.Cluster | command.Admin | command.NoScript | command.FlushFirst,
+					Cost:  "waits for the cluster", Syntax: "[name]",
+					Summary: "Transfer leadership to the named node, or to the best candidate"}, local: transfer},
+				{Spec: command.Spec{Name: "limits", Arity: 2,
+					Flags: command.Read | command.NoData | command.NoScript | command.AnyNode, Cost: "O(1)",
+					Summary: "List the cluster's limits with their values",
+					Parse:   func(r *command.Request) string { r.Cmd.Op = statemachine.OpLimits; return "" }, Reply: replyLimits}},
+				{Spec: command.Spec{Name: "setlimit", Arity: 4,
+					Flags: command.Write | command.NoData | command.Admin | command.NoScript | command.NoMulti | command.AnyNode | command.Audit,
+					Cost:  "O(1)", Syntax: "name value", Summary: "Change one of the cluster's limits, durably and on all nodes",
+					Parse: parseSetLimit}},
+				{Spec: command.Spec{Name: "snapshot", Arity: 2,
+					Flags: command.Local | command.Admin | command.NoScript | command.FlushFirst, Cost: "O(n) in the state",
+					Summary: "Write a snapshot of this node now"}, local: func(c *conn, _ [][]byte) {
 					c.admin(func(ctx context.Context, a Admin) (string, error) { return a.Snapshot(ctx) })
 				}},
-			helpCommand(),
-		}},
+			}},
 	}
 }
 
-func tellValue(_ *Server, w *wire.Writer, res statemachine.Result, _ *slot) {
+func replyValue(_ *command.Env, w *wire.Writer, res statemachine.Result, _ uint64) {
 	d, ok := jsonvalue.Of(res)
 	if !ok {
 		w.Null()
@@ -64,26 +92,15 @@ func tellValue(_ *Server, w *wire.Writer, res statemachine.Result, _ *slot) {
 	w.Bulk(d.Text())
 }
 
-func parseStore(r *request) string {
-	d, err := jsonvalue.Parse(r.args[3])
+func parseStore(r *command.Request) string {
+	d, err := jsonvalue.Parse(r.Args[3])
 	if err == nil {
-		r.cmd, err = d.Command(r.args[2], r.srv.sizes.Load().Value)
+		r.Cmd, err = d.Command(r.Args[2], r.Env.Sizes().Value)
 	}
 	if err != nil {
 		return "ERR document: " + err.Error()
 	}
-	return r.tooLong(r.args[2])
-}
-
-// tellStored tells the first error of a block, or that there was none.
-func tellStored(_ *Server, w *wire.Writer, res statemachine.Result, _ *slot) {
-	for _, e := range res.Array {
-		if e.Kind == statemachine.ResultError {
-			w.Error(string(e.Bytes))
-			return
-		}
-	}
-	w.Status("OK")
+	return r.CheckKey(r.Args[2])
 }
 
 // raftView is for raftkv top.
@@ -106,21 +123,21 @@ func raftView(c *conn, _ [][]byte) {
 func member(c *conn, all [][]byte) {
 	verb, args := all[2], all[3:]
 	dry := false
-	if n := len(args); n > 1 && is(args[n-1], "dryrun") {
+	if n := len(args); n > 1 && command.Is(args[n-1], "dryrun") {
 		dry, args = true, args[:n-1]
 	}
 	name := string(args[0])
 	var change func(context.Context, Admin) (string, error)
 	switch {
-	case is(verb, "add") && len(args) == 2:
+	case command.Is(verb, "add") && len(args) == 2:
 		peer := string(args[1])
 		change = func(ctx context.Context, a Admin) (string, error) { return a.AddMember(ctx, name, peer, dry) }
-	case is(verb, "promote") && len(args) == 1:
+	case command.Is(verb, "promote") && len(args) == 1:
 		change = func(ctx context.Context, a Admin) (string, error) { return a.Promote(ctx, name, dry) }
-	case is(verb, "remove") && len(args) == 1:
+	case command.Is(verb, "remove") && len(args) == 1:
 		change = func(ctx context.Context, a Admin) (string, error) { return a.Remove(ctx, name, dry) }
 	default:
-		c.w.Error(errSyntax)
+		c.w.Error(command.ErrSyntax)
 		return
 	}
 	var index raft.Index
@@ -141,7 +158,7 @@ func member(c *conn, all [][]byte) {
 func transfer(c *conn, args [][]byte) {
 	name := ""
 	if len(args) > 3 {
-		c.w.Error(errSyntax)
+		c.w.Error(command.ErrSyntax)
 		return
 	}
 	if len(args) == 3 {
@@ -177,32 +194,32 @@ func (c *conn) json(v any) {
 }
 
 // parseRaftScan is SCAN with the key itself as the cursor.
-func parseRaftScan(r *request) string {
+func parseRaftScan(r *command.Request) string {
 	var pattern []byte
 	count := int64(100)
-	for i := 3; i < len(r.args); i += 2 {
-		if i+1 >= len(r.args) {
-			return errSyntax
+	for i := 3; i < len(r.Args); i += 2 {
+		if i+1 >= len(r.Args) {
+			return command.ErrSyntax
 		}
 		switch {
-		case is(r.args[i], "match"):
-			pattern = r.args[i+1]
-		case is(r.args[i], "count"):
-			n, ok := wire.ParseInt(r.args[i+1])
+		case command.Is(r.Args[i], "match"):
+			pattern = r.Args[i+1]
+		case command.Is(r.Args[i], "count"):
+			n, ok := wire.ParseInt(r.Args[i+1])
 			if !ok {
-				return errInteger
+				return command.ErrInteger
 			}
 			if n < 1 {
-				return errSyntax
+				return command.ErrSyntax
 			}
-			count = min(n, maxScanCount)
+			count = min(n, command.MaxScanCount)
 		default:
-			return errSyntax
+			return command.ErrSyntax
 		}
 	}
-	r.scan(string(r.args[2]), pattern, count)
-	if text := patternTooLong(pattern); text != "" {
+	r.Scan(string(r.Args[2]), pattern, count)
+	if text := command.CheckPattern(pattern); text != "" {
 		return text
 	}
-	return r.tooLong(r.args[2])
+	return r.CheckKey(r.Args[2])
 }

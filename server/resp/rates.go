@@ -6,8 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/raftkv/raftkv/statemachine"
 )
 
 // What INFO tells of the last second, and since when a member is silent, needs
@@ -118,47 +116,4 @@ func (l *lookupCounts) count(found bool) {
 	} else {
 		l.misses.Add(1)
 	}
-}
-
-// lookups derives hits and misses from a result where lookupCounts has none: for
-// writes, which every node applies, and in a server without access to the state machine.
-func (s *Server) lookups(cmd *command, res *statemachine.Result, aux uint64) {
-	if cmd.lookups == nil || cmd.flags&fWrite == 0 && s.cfg.Scripts != nil {
-		return
-	}
-	hits, misses := cmd.lookups(*res, aux)
-	if hits > 0 {
-		s.stats.hits.Add(hits)
-	}
-	if misses > 0 {
-		s.stats.misses.Add(misses)
-	}
-}
-
-func hitIf(found bool) (hits, misses uint64) {
-	if found {
-		return 1, 0
-	}
-	return 0, 1
-}
-
-func hitUnlessNil(res statemachine.Result, _ uint64) (hits, misses uint64) {
-	return hitIf(res.Kind != statemachine.ResultNil)
-}
-
-func hitUnlessNoKey(res statemachine.Result, _ uint64) (hits, misses uint64) {
-	return hitIf(res.Int != -2)
-}
-
-func hitsUnlessNil(res statemachine.Result, _ uint64) (hits, misses uint64) {
-	for i := range res.Array {
-		if res.Array[i].Kind == statemachine.ResultNil {
-			misses++
-		}
-	}
-	return uint64(len(res.Array)) - misses, misses
-}
-
-func hitsCounted(res statemachine.Result, keys uint64) (hits, misses uint64) {
-	return uint64(res.Int), keys - uint64(res.Int)
 }

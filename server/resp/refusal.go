@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/node"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 )
 
 // Clients repeat a request that was refused because of the state of the cluster, and
@@ -78,11 +79,11 @@ func (f *refusal) tell(n uint64) (late, known bool) {
 
 // refused tells whether the client reads a refusal that it repeats.
 func (s *slot) refused() bool {
-	return s.local == nil && refuses(&s.reply) && !s.cmd.isInfo()
+	return s.local == nil && refuses(&s.reply) && !isInfo(s.cmd)
 }
 
-// isInfo tells whether c is INFO, which is answered without the node, too.
-func (c *command) isInfo() bool { return c != nil && c.name == "info" && c.parent == nil }
+// isInfo reports whether c is INFO, which is answered without the node, too.
+func isInfo(c *command.Spec) bool { return c != nil && c.Name == "info" && c.Parent == nil }
 
 // await readies the ring for a reply that the reader waits for. After a refusal the
 // node must not get the request, but it is refused with err.

@@ -6,16 +6,17 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/node"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
 // slot is the place of one reply.
 type slot struct {
-	cmd   *command // how the result is told
-	ran   *command // whose statistics it counts for; nil if local
-	local []byte   // the reply itself, if it was made here
+	cmd   *command.Spec // formats the result
+	ran   *row          // whose statistics it counts for; nil if local
+	local []byte        // the reply itself, if it was made here
 	reply node.Reply
-	aux   uint64 // of cmd.tell
+	aux   uint64 // for cmd.Reply
 	proto int8   // version at the time of the request
 	read  bool
 	done  bool

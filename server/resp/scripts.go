@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/raft"
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/access"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/server/script"
 	"github.com/raftkv/raftkv/statemachine"
 )
@@ -22,9 +23,13 @@ import (
 // The node's applier calls Run; the other methods may be called from any goroutine.
 type Scripts struct {
 	machine *statemachine.Machine
-	srv     *Server // no listener: limits and tables for parsing
+	cfg     Config
 	engine  script.Engine
-	hub     atomic.Pointer[hub] // of the server that was given this; until then that of srv
+	server  atomic.Pointer[Server] // nil until New is called with these Scripts
+
+	// For scripts that run before there is a server.
+	table *table
+	env   *command.Env
 
 	compiled  compiled
 	libraries map[string]*script.Library // compiled, by source
@@ -38,29 +43,26 @@ type Scripts struct {
 // will get them.
 func NewScripts(m *statemachine.Machine, cfg Config) *Scripts {
 	cfg = cfg.withDefaults()
-	s := &Scripts{machine: m, srv: &Server{cfg: cfg, access: cfg.Access, table: newTable(), cursors: newCursors()}}
+	s := &Scripts{machine: m, cfg: cfg, table: newTable(nil), env: cfg.newEnv()}
 	s.compiled.maxBytes = cfg.CallBytes / compiledGrowth
-	s.srv.hub = newHub(s.srv)
-	s.hub.Store(s.srv.hub)
 	m.OnSearch(s.search)
 	m.OnLookup(s.lookups.count)
-	s.srv.SetSizes(Sizes{cfg.KeyBytes, cfg.ValueBytes, cfg.CommandBytes})
 	return s
 }
 
 // search answers a search for places. Another node may have sent it, so it is checked as those of clients are.
 func (s *Scripts) search(in statemachine.Scores, question [][]byte, dst []byte) []byte {
-	text := errSyntax
+	text := command.ErrSyntax
 	if len(question) > 0 {
-		var cmd *command
-		if cmd, text = s.srv.table.lookup(question); text == "" && cmd.group != "geo" {
-			text = errSyntax
+		var cmd *row
+		if cmd, text = s.table.lookup(question); text == "" && cmd.Group != "geo" {
+			text = command.ErrSyntax
 		}
 	}
 	if text != "" {
 		return statemachine.AppendResult(dst, statemachine.Result{Kind: statemachine.ResultError, Bytes: []byte(text)})
 	}
-	return findPlaces(in, question, dst)
+	return command.FindPlaces(in, question, dst)
 }
 
 // IsScript implements node.Scripter.
@@ -76,7 +78,11 @@ const runBytes = 1 << 20
 // Run implements node.Scripter.
 func (s *Scripts) Run(now raft.Time, requests [][]byte, stop func() bool) (at raft.Time, ran []node.Ran) {
 	view := s.machine.View(now)
-	view.Limit(s.srv.sizes.Load().Command) // a larger entry might find no room in a frame to the followers
+	srv, table, env := s.server.Load(), s.table, s.env
+	if srv != nil {
+		table, env = srv.table, srv.env
+	}
+	view.Limit(env.Sizes().Command) // a larger entry might find no room in a frame to the followers
 	view.AllowInPlace()
 	began, size := time.Now(), 0
 	defer s.running.Store(false)
@@ -86,7 +92,7 @@ func (s *Scripts) Run(now raft.Time, requests [][]byte, stop func() bool) (at ra
 		}
 		s.killed.Store(false)
 		s.running.Store(true)
-		h := &host{s: s, view: view, stop: stop}
+		h := &host{s: s, srv: srv, table: table, env: env, view: view, stop: stop}
 		entry, result := view.Run(b, h.eval)
 		if entry == nil && result == nil {
 			break // it needs a new view
@@ -143,14 +149,17 @@ func (c *compiled) of(source []byte) (*script.Script, error) {
 // host is what one request for scripts sees of the state. It meets script.Host.
 type host struct {
 	s        *Scripts
+	srv      *Server // may be nil
+	table    *table
+	env      *command.Env
 	view     *statemachine.View
 	stop     func() bool
 	user     *access.User
-	selected selection
+	selected command.Selection
 	readOnly bool
-	asked    bool     // the command comes from a client, see request.asScript; monitors saw it there
-	audited  []string // the script's successful commands with fAudit
-	req      request
+	asked    bool     // the command comes from a client, see statemachine.FlagCommand; monitors saw it there
+	audited  []string // the script's successful commands with command.Audit
+	req      command.Request
 }
 
 // Redis's words.
@@ -168,10 +177,10 @@ func (h *host) eval(c *statemachine.Command) []byte {
 		w.Error(text)
 		return w.Bytes()
 	}
-	h.selected = selection{db: c.DB}
+	h.selected = command.Selection{DB: c.DB}
 	h.asked = c.Flags&statemachine.FlagCommand != 0
 	name := string(c.Args[0])
-	if h.user = h.s.srv.access.Now().Find(name); h.user == nil {
+	if h.user = h.s.cfg.Access.Now().Find(name); h.user == nil {
 		return fail("NOPERM user '" + name + "' was removed")
 	}
 	if h.asked {
@@ -195,7 +204,7 @@ func (h *host) eval(c *statemachine.Command) []byte {
 	args := c.Args[2:]
 	v := h.s.engine.Run(x, script.Run{
 		Keys: args[:c.Num], Args: args[c.Num:], Seed: uint64(h.view.Time()), Clock: processTime,
-		Limits: script.Limits{Steps: int(h.view.Steps()), Memory: h.s.srv.cfg.ScriptBytes, Reply: h.s.srv.cfg.ScriptBytes},
+		Limits: script.Limits{Steps: int(h.view.Steps()), Memory: h.s.cfg.ScriptBytes, Reply: h.s.cfg.ScriptBytes},
 		Stop:   func() bool { return !h.view.InPlace() && h.stop() || h.s.killed.Load() }, // stop also serves reads
 	}, h)
 	w.Value(v)
@@ -232,11 +241,11 @@ func (h *host) find(c *statemachine.Command) (x *script.Script, text string) {
 }
 
 // look finds the command of a call, or says in Redis's words why there is none.
-func (h *host) look(args [][]byte) (*command, string) {
+func (h *host) look(args [][]byte) (*row, string) {
 	if len(args) == 0 {
 		return nil, "ERR Please specify at least one argument for this redis.call()"
 	}
-	cmd, text := h.s.hub.Load().srv.table.lookup(args)
+	cmd, text := h.table.lookup(args)
 	switch {
 	case strings.HasPrefix(text, "ERR wrong number"):
 		return nil, "ERR Wrong number of args calling Redis command from script"
@@ -244,14 +253,14 @@ func (h *host) look(args [][]byte) (*command, string) {
 		return nil, "ERR This Redis command is not allowed from script"
 	case text != "":
 		return nil, "ERR Unknown Redis command called from script"
-	case cmd.flags&fNoScript != 0:
+	case cmd.Flags&command.NoScript != 0:
 		return nil, "ERR This Redis command is not allowed from script"
 	}
 	return cmd, ""
 }
 
 // refused says in Redis's words why the user of the script may not do this, or "".
-func (h *host) refused(cmd *command, args [][]byte) string {
+func (h *host) refused(cmd *row, args [][]byte) string {
 	switch text := may(h.user, cmd, args); {
 	case text == "":
 		return ""
@@ -265,7 +274,7 @@ func (h *host) refused(cmd *command, args [][]byte) string {
 
 // Permitted implements script.Permitter.
 func (h *host) Permitted(args [][]byte) (permitted, known bool) {
-	cmd, _ := h.s.srv.table.lookup(args)
+	cmd, _ := h.s.table.lookup(args)
 	if cmd == nil {
 		return false, false
 	}
@@ -277,14 +286,14 @@ func (h *host) Ended(text string) { h.view.Fail(text) }
 
 // failOverLimit discards the request if text is the error of a limit, even if the script catches it.
 func (h *host) failOverLimit(text string) {
-	if overLimit(text) {
+	if command.OverLimit(text) {
 		h.view.Fail(text)
 	}
 }
 
 // Log implements script.Host.
 func (h *host) Log(level int, msg string) {
-	log := h.s.srv.cfg.Log
+	log := h.s.cfg.Log
 	switch level {
 	case 0:
 		log.Debug("script", "says", msg)
@@ -301,56 +310,45 @@ func (h *host) Call(args [][]byte, version int) wire.Value {
 	if text == "" {
 		text = h.refused(cmd, args)
 	}
-	if text == "" && h.readOnly && cmd.flags&fWrite != 0 {
+	if text == "" && h.readOnly && cmd.Flags&command.Write != 0 {
 		text = errReadOnly
 	}
 	if text != "" {
 		return wire.Value{Kind: wire.KindError, Bytes: []byte(text)}
 	}
-	srv := h.s.hub.Load().srv
-	if !h.asked {
+	if !h.asked && h.srv != nil {
 		cmd.stats.calls.Add(1)
-		srv.show(nil, h.selected.db, cmd, args)
+		h.srv.show(nil, h.selected.DB, cmd, args)
 	}
 	switch {
 	case cmd.inScript != nil:
-		return told(version, func(w *wire.Writer) { cmd.inScript(h, w, args) })
-	case srv.backend == nil && cmd.flags&fLocal != 0 && cmd.group != "connection":
+		return captureReply(version, func(w *wire.Writer) { cmd.inScript(h, w, args) })
+	case h.srv == nil && cmd.Flags&command.Local != 0 && cmd.Group != "connection":
 		return wire.Value{Kind: wire.KindError, Bytes: []byte("ERR this node does not serve clients yet")}
-	case cmd.parse == nil:
-		return told(version, func(w *wire.Writer) {
-			c := conn{srv: srv, w: *w}
-			cmd.local(&c, args)
-			*w = c.w
-		})
+	case cmd.answer != nil:
+		return captureReply(version, func(w *wire.Writer) { cmd.answer(h.srv, w, args) })
 	}
 	r := &h.req
-	*r = request{srv: srv, args: args, user: h.user, selected: h.selected, script: true}
-	if text := r.parse(cmd); text != "" {
+	*r = command.Request{} // the view may keep the arguments of the previous command
+	if text := r.Prepare(&cmd.Spec, args, command.Caller{Env: h.env, User: h.user, Selected: h.selected, Script: true}); text != "" {
 		h.failOverLimit(text)
 		return wire.Value{Kind: wire.KindError, Bytes: []byte(text)}
 	}
-	if r.done != nil {
-		return told(version, r.done)
+	res, err := h.do(&r.Cmd)
+	if r.Then != nil && err == nil && res.Kind != statemachine.ResultError {
+		r.Cmd = r.Then(res).In(h.selected.DB)
+		res, err = h.do(&r.Cmd)
 	}
-	res, err := h.do(&r.cmd)
-	if r.then != nil && err == nil && res.Kind != statemachine.ResultError {
-		r.cmd = r.then(res).In(h.selected.db)
-		res, err = h.do(&r.cmd)
-	}
-	if cmd.flags&fAudit != 0 && res.Kind == statemachine.ResultOK && len(h.audited) < auditCommandBytes {
+	if cmd.Flags&command.Audit != 0 && res.Kind == statemachine.ResultOK && len(h.audited) < auditCommandBytes {
 		h.audited = append(h.audited, auditText(args))
-	}
-	if r.told != nil {
-		cmd = r.told
 	}
 	switch {
 	case err != nil:
 		return wire.Value{Kind: wire.KindError, Bytes: []byte("ERR " + err.Error())}
-	case cmd.tell == nil && res.Kind != statemachine.ResultError:
+	case r.Spec.Reply == nil && res.Kind != statemachine.ResultError:
 		return valueOf(res)
 	}
-	return told(version, func(w *wire.Writer) { tellOne(srv, w, cmd, res, &slot{aux: r.aux, proto: int8(version)}) })
+	return captureReply(version, func(w *wire.Writer) { r.Spec.WriteReply(h.env, w, &res, r.Aux) })
 }
 
 // Memory for converting a result to Lua values, before the script's own limit sees them.
@@ -362,7 +360,7 @@ const (
 // do runs a command and decodes its result. One that needs too much memory discards the script.
 func (h *host) do(c *statemachine.Command) (statemachine.Result, error) {
 	b := h.view.Do(c, nil)
-	if cfg := &h.s.srv.cfg; cfg.CallBytes > 0 && len(b) > 1<<10 {
+	if cfg := &h.s.cfg; cfg.CallBytes > 0 && len(b) > 1<<10 {
 		need, reason := callCopies*int64(len(b))+callElementBytes*int64(statemachine.CountResults(b)), ""
 		switch {
 		case need > int64(cfg.CallBytes):
@@ -383,23 +381,23 @@ func (h *host) do(c *statemachine.Command) (statemachine.Result, error) {
 // the process, it would be retried on the next leader and end that too.
 func (h *host) contain() {
 	if p := recover(); p != nil {
-		h.s.srv.cfg.Log.Error("a script caused an internal error; please report it", "panic", p, "stack", string(debug.Stack()))
+		h.s.cfg.Log.Error("a script caused an internal error; please report it", "panic", p, "stack", string(debug.Stack()))
 		h.view.Fail("ERR the script did nothing: internal error, see the leader's log")
 	}
 }
 
-// told is what f writes in a version of the protocol, as a value.
-func told(version int, f func(w *wire.Writer)) wire.Value {
+// captureReply returns the reply that f writes in RESP2 or RESP3.
+func captureReply(version int, f func(w *wire.Writer)) wire.Value {
 	w := wire.Writer{Proto: version}
 	f(&w)
-	v := valueIn(w.Bytes())
+	v := command.ParseReply(w.Bytes())
 	if w.Bytes()[0] == byte(wire.KindSet) { // the reader makes an array of it
 		v.Kind = wire.KindSet
 	}
 	return v
 }
 
-// valueOf is what tellResult writes, as a value.
+// valueOf is what command.WriteResult writes, as a value.
 func valueOf(r statemachine.Result) wire.Value {
 	switch r.Kind {
 	case statemachine.ResultOK:
@@ -426,3 +424,15 @@ var processStart = time.Now()
 
 // processTime is the clock of Lua's os.clock. Only the leader reads it: the log holds a script's effects.
 func processTime() time.Duration { return time.Since(processStart) }
+
+func killScript(c *conn, _ [][]byte) {
+	if s := c.srv.cfg.Scripts; s != nil && s.Kill() {
+		c.w.Status("OK")
+		return
+	}
+	text := "NOTBUSY No scripts in execution right now."
+	if st := c.srv.backend.Status(); st.Role != "leader" && st.LeaderName != "" {
+		text = "NOTBUSY No scripts in execution right now: they run at the leader, " + st.LeaderName + "."
+	}
+	c.w.Error(text)
+}

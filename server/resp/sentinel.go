@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -18,25 +19,37 @@ import (
 
 func init() { register(sentinelCommands) }
 
-func sentinelCommands() []command {
-	const flags = fLocal | fLoading | fNoScript | fBlocks
+func sentinelCommands(*Server) []row {
+	const flags = command.Local | command.Loading | command.NoScript | command.FlushFirst
 	const cost = "O(n) in the members"
-	return []command{
-		{name: "sentinel", arity: -2, group: "sentinel", acl: catConnection, since: "2.8.4", summary: "Find the leader, as with Redis Sentinel", subs: []*command{
-			{name: "ckquorum", arity: 3, flags: flags, since: "2.8.4", cost: cost, syntax: "name", summary: "Check that this node reaches a quorum", local: forMaster(sentinelCheckQuorum)},
-			{name: "failover", arity: 3, flags: flags | fAdmin | fCluster, acl: catAdmin, since: "2.8.4", cost: "waits for the cluster", syntax: "name", summary: "Transfer leadership to another voter", local: forMaster(sentinelFailover)},
-			{name: "get-master-addr-by-name", arity: 3, flags: flags, since: "2.8.4", cost: cost, syntax: "name", summary: "Get the leader's host and port", local: sentinelMasterAddr},
-			{name: "master", arity: 3, flags: flags, since: "2.8.4", cost: cost, syntax: "name", summary: "Describe the leader", local: forMaster(sentinelMaster)},
-			{name: "masters", arity: 2, flags: flags, since: "2.8.4", cost: cost, summary: "Describe the leader, as a list of one", local: func(c *conn, _ [][]byte) {
+	return []row{
+		{Spec: command.Spec{Name: "sentinel", Arity: -2, Group: "sentinel", ACL: command.CatConnection, Since: "2.8.4",
+			Summary: "Find the leader, as with Redis Sentinel"}, subs: []*row{
+			{Spec: command.Spec{Name: "ckquorum", Arity: 3, Flags: flags, Since: "2.8.4", Cost: cost, Syntax: "name",
+				Summary: "Check that this node reaches a quorum"}, local: forMaster(sentinelCheckQuorum)},
+			{Spec: command.Spec{Name: "failover", Arity: 3, Flags: flags | command.Admin | command.Cluster,
+				ACL: command.CatAdmin, Since: "2.8.4", Cost: "waits for the cluster", Syntax: "name",
+				Summary: "Transfer leadership to another voter"}, local: forMaster(sentinelFailover)},
+			{Spec: command.Spec{Name: "get-master-addr-by-name", Arity: 3, Flags: flags, Since: "2.8.4", Cost: cost,
+				Syntax: "name", Summary: "Get the leader's host and port"}, local: sentinelMasterAddr},
+			{Spec: command.Spec{Name: "master", Arity: 3, Flags: flags, Since: "2.8.4", Cost: cost, Syntax: "name",
+				Summary: "Describe the leader"}, local: forMaster(sentinelMaster)},
+			{Spec: command.Spec{Name: "masters", Arity: 2, Flags: flags, Since: "2.8.4", Cost: cost,
+				Summary: "Describe the leader, as a list of one"}, local: func(c *conn, _ [][]byte) {
 				c.w.Array(1)
 				sentinelMaster(c, c.awaitMaster())
 			}},
-			{name: "myid", arity: 2, flags: flags, since: "6.2.0", cost: "O(1)", summary: "Get this node's id", local: func(c *conn, _ [][]byte) { c.w.BulkString(clusterID(c.srv.backend.Status().ID)) }},
-			{name: "replicas", arity: 3, flags: flags, since: "5.0.0", cost: cost, syntax: "name", summary: "Describe the followers", local: forMaster(sentinelReplicas)},
-			{name: "reset", arity: 3, flags: flags, since: "2.8.4", cost: "O(1)", syntax: "pattern", summary: "Count the matching masters; there is no discovered state to clear", local: sentinelReset},
-			{name: "sentinels", arity: 3, flags: flags, since: "2.8.4", cost: cost, syntax: "name", summary: "Describe the other members", local: forMaster(sentinelSentinels)},
-			{name: "slaves", arity: 3, flags: flags, since: "2.8.0", cost: cost, syntax: "name", summary: "Same as SENTINEL REPLICAS", local: forMaster(sentinelReplicas)},
-			helpCommand(),
+			{Spec: command.Spec{Name: "myid", Arity: 2, Flags: flags, Since: "6.2.0", Cost: "O(1)",
+				Summary: "Get this node's id"},
+				local: func(c *conn, _ [][]byte) { c.w.BulkString(clusterID(c.srv.backend.Status().ID)) }},
+			{Spec: command.Spec{Name: "replicas", Arity: 3, Flags: flags, Since: "5.0.0", Cost: cost, Syntax: "name",
+				Summary: "Describe the followers"}, local: forMaster(sentinelReplicas)},
+			{Spec: command.Spec{Name: "reset", Arity: 3, Flags: flags, Since: "2.8.4", Cost: "O(1)", Syntax: "pattern",
+				Summary: "Count the matching masters; there is no discovered state to clear"}, local: sentinelReset},
+			{Spec: command.Spec{Name: "sentinels", Arity: 3, Flags: flags, Since: "2.8.4", Cost: cost, Syntax: "name",
+				Summary: "Describe the other members"}, local: forMaster(sentinelSentinels)},
+			{Spec: command.Spec{Name: "slaves", Arity: 3, Flags: flags, Since: "2.8.0", Cost: cost, Syntax: "name",
+				Summary: "Same as SENTINEL REPLICAS"}, local: forMaster(sentinelReplicas)},
 		}},
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/server/access"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 )
 
 // Server serves any number of listeners. Its methods may be called from any goroutine.
@@ -21,7 +22,7 @@ type Server struct {
 	backend Backend
 	admin   Admin
 	table   *table
-	cursors *cursors
+	env     *command.Env
 	access  *access.Store
 	denied  denied
 	hub     *hub
@@ -30,10 +31,9 @@ type Server struct {
 	times   node.Times
 	clock   time.Time             // begins with the server: slots count from it
 	since   atomic.Pointer[Stats] // what CONFIG RESETSTAT sets INFO's counters back to
-	sizes   atomic.Pointer[Sizes]
-	most    atomic.Int64 // Config.Clients, or what SetClients made of it
-	patient atomic.Int64 // Config.WriteTimeout, or what SetWriteTimeout made of it
-	idle    atomic.Int64 // Config.IdleTimeout, or what CONFIG SET made of it
+	most    atomic.Int64          // Config.Clients, or what SetClients made of it
+	patient atomic.Int64          // Config.WriteTimeout, or what SetWriteTimeout made of it
+	idle    atomic.Int64          // Config.IdleTimeout, or what CONFIG SET made of it
 	slowlog slowlog
 	saving  atomic.Bool // BGSAVE
 	browser seldom      // telling of HTTP requests
@@ -74,12 +74,11 @@ func (s *seldom) may(now time.Time) bool {
 
 // stats are counters for INFO and metrics.
 type stats struct {
-	payloads                                    atomic.Uint64 // DUMP payloads validated, since CONFIG RESETSTAT
 	timedWaits                                  atomic.Int64  // clients blocked with a timeout
 	reads, writes                               atomic.Uint64 // calls on sockets, since CONFIG RESETSTAT
 	expiredAtReset, evictedAtReset, peakMemory  atomic.Uint64
 	accepted, refused, commands, protocol, slow atomic.Uint64
-	hits, misses, input, output                 atomic.Uint64
+	input, output                               atomic.Uint64
 }
 
 // Stats are the counters of a Server since its start.
@@ -100,15 +99,16 @@ func New(cfg Config, b Backend, a Admin) *Server {
 	cfg = cfg.withDefaults()
 	s := &Server{
 		cfg: cfg, access: cfg.Access, backend: b, admin: a,
-		table: cfg.commands(), cursors: newCursors(), ok: []byte(replyOK), pong: []byte(replyPong),
+		env: cfg.newEnv(), ok: []byte(replyOK), pong: []byte(replyPong),
 		clock: time.Now(),
 		lns:   make(map[net.Listener]struct{}), conns: make(map[*conn]struct{}), quit: make(chan struct{}),
 	}
-	s.hub = newHub(s)
+	s.table, s.hub = s.commands(), newHub(s)
+	s.env.RemoteCursor, s.env.BelowLevel = s.remoteCursor, s.belowLevel
 	s.buffers.limit, s.backlog.limit = int64(cfg.RequestBytes), int64(cfg.MessageBytes)
 	s.backlog.mustYield = cfg.MustYield
 	if cfg.Scripts != nil {
-		cfg.Scripts.hub.Store(s.hub)
+		cfg.Scripts.server.Store(s)
 	}
 	events, ok := parseEvents(cfg.Events)
 	if !ok {
@@ -120,7 +120,6 @@ func New(cfg Config, b Backend, a Admin) *Server {
 	s.idle.Store(int64(cfg.IdleTimeout))
 	s.SetClients(cfg.Clients)
 	s.SetWriteTimeout(cfg.WriteTimeout)
-	s.SetSizes(Sizes{cfg.KeyBytes, cfg.ValueBytes, cfg.CommandBytes})
 	s.slowlog.threshold.Store(-1)
 	s.slowlog.keep.Store(slowKeep)
 	s.access.OnChange(s.usersChanged)
@@ -251,7 +250,7 @@ func (s *Server) Times() *node.Times { return &s.times }
 
 // Stats returns the counters.
 func (s *Server) Stats() Stats {
-	hits, misses := s.stats.hits.Load(), s.stats.misses.Load()
+	hits, misses := s.env.Hits.Load(), s.env.Misses.Load()
 	if x := s.cfg.Scripts; x != nil {
 		hits, misses = hits+x.lookups.hits.Load(), misses+x.lookups.misses.Load()
 	}
@@ -284,9 +283,17 @@ func (s *Server) SetWriteTimeout(d time.Duration) { s.patient.Store(int64(d)) }
 type Sizes struct{ Key, Value, Command int }
 
 // SetSizes changes them, for connections that are there, too.
-func (s *Server) SetSizes(n Sizes) {
-	s.sizes.Store(&n)
-	if s.cfg.Scripts != nil {
-		s.cfg.Scripts.srv.sizes.Store(&n)
+func (s *Server) SetSizes(n Sizes) { s.env.SetSizes(command.Sizes(n)) }
+
+// sizes returns the current limits. The pointer changes whenever they do.
+func (s *Server) sizes() *Sizes { return (*Sizes)(s.env.Sizes()) }
+
+// newEnv returns the environment in which a server with this configuration parses commands.
+func (c Config) newEnv() *command.Env {
+	env := &command.Env{
+		Databases: c.Databases, Now: c.now, Cursors: command.NewCursors(),
+		Frequency: c.Frequency, ReadsCounted: c.Scripts != nil, BelowLevel: func(uint32) bool { return false },
 	}
+	env.SetSizes(command.Sizes{Key: c.KeyBytes, Value: c.ValueBytes, Command: c.CommandBytes})
+	return env
 }

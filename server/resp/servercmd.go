@@ -5,56 +5,91 @@ import (
 	"strconv"
 
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
 func init() { register(nodeCommands) }
 
 // nodeCommands are about this node as a whole.
-func nodeCommands() []command {
-	return []command{
-		{name: "bgsave", arity: -1, flags: fLocal | fAdmin | fLoading | fNoScript, group: "server", since: "1.0.0", cost: "O(n) in the state", syntax: "[SCHEDULE]", summary: "Start a snapshot of this node; writes are durable without one", local: bgSave},
-		{name: "save", arity: 1, flags: fLocal | fAdmin | fLoading | fNoScript | fNoMulti | fBlocks, group: "server", since: "1.0.0", cost: "O(n) in the state", summary: "Write a snapshot of this node and wait for it", local: func(c *conn, _ [][]byte) {
+func nodeCommands(s *Server) []row {
+	return []row{
+		{Spec: command.Spec{Name: "bgsave", Arity: -1,
+			Flags: command.Local | command.Admin | command.Loading | command.NoScript, Group: "server", Since: "1.0.0",
+			Cost: "O(n) in the state", Syntax: "[SCHEDULE]",
+			Summary: "Start a snapshot of this node; writes are durable without one"}, local: bgSave},
+		{Spec: command.Spec{Name: "save", Arity: 1,
+			Flags: command.Local | command.Admin | command.Loading | command.NoScript | command.NoMulti | command.FlushFirst,
+			Group: "server", Since: "1.0.0", Cost: "O(n) in the state",
+			Summary: "Write a snapshot of this node and wait for it"}, local: func(c *conn, _ [][]byte) {
 			c.admin(func(ctx context.Context, a Admin) (string, error) { return a.Snapshot(ctx) })
 			if c.w.Bytes()[0] != '-' {
 				c.w.Reset(4 << 10)
 				c.w.Status("OK")
 			}
 		}},
-		{name: "latency", arity: -2, group: "server", since: "2.8.13", cost: "O(1)", summary: "Inspect command latency; latency events are not recorded", subs: []*command{
-			{name: "doctor", arity: 2, flags: fLocal | fAdmin | fLoading | fNoScript, since: "2.8.13", cost: "O(1)", summary: "Explain where to find latency data", local: func(c *conn, _ [][]byte) {
+		{Spec: command.Spec{Name: "latency", Arity: -2, Group: "server", Since: "2.8.13", Cost: "O(1)",
+			Summary: "Inspect command latency; latency events are not recorded"}, subs: []*row{
+			{Spec: command.Spec{Name: "doctor", Arity: 2,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "2.8.13", Cost: "O(1)",
+				Summary: "Explain where to find latency data"}, local: func(c *conn, _ [][]byte) {
 				c.w.Verbatim("Latency events are not kept here. SLOWLOG has slow requests, and the node's /metrics the times of its disk and of the log.\n")
 			}},
-			{name: "histogram", arity: -2, flags: fLocal | fAdmin | fLoading | fNoScript, since: "7.0.0", cost: "O(n) in the commands", syntax: "[command [command ...]]", summary: "Get cumulative latency histograms of commands, including replication and fsync", local: latencyHistogram},
-			{name: "history", arity: 3, flags: fLocal | fAdmin | fLoading | fNoScript, since: "2.8.13", cost: "O(1)", syntax: "event", summary: "Return an empty list", local: func(c *conn, _ [][]byte) { c.w.Array(0) }},
-			{name: "latest", arity: 2, flags: fLocal | fAdmin | fLoading | fNoScript, since: "2.8.13", cost: "O(1)", summary: "Return an empty list", local: func(c *conn, _ [][]byte) { c.w.Array(0) }},
-			{name: "reset", arity: -2, flags: fLocal | fAdmin | fLoading | fNoScript, since: "2.8.13", cost: "O(1)", syntax: "[event [event ...]]", summary: "Return 0", local: func(c *conn, _ [][]byte) { c.w.Int(0) }},
-			helpCommand(),
+			{Spec: command.Spec{Name: "histogram", Arity: -2,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "7.0.0",
+				Cost: "O(n) in the commands", Syntax: "[command [command ...]]",
+				Summary: "Get cumulative latency histograms of commands, including replication and fsync"},
+				local: latencyHistogram},
+			{Spec: command.Spec{Name: "history", Arity: 3,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "2.8.13", Cost: "O(1)",
+				Syntax: "event", Summary: "Return an empty list"}, local: func(c *conn, _ [][]byte) { c.w.Array(0) }},
+			{Spec: command.Spec{Name: "latest", Arity: 2,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "2.8.13", Cost: "O(1)",
+				Summary: "Return an empty list"}, local: func(c *conn, _ [][]byte) { c.w.Array(0) }},
+			{Spec: command.Spec{Name: "reset", Arity: -2,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "2.8.13", Cost: "O(1)",
+				Syntax: "[event [event ...]]", Summary: "Return 0"}, local: func(c *conn, _ [][]byte) { c.w.Int(0) }},
 		}},
-		{name: "module", arity: -2, group: "server", since: "4.0.0", cost: "O(1)", summary: "Modules are not supported", subs: []*command{
-			{name: "list", arity: 2, flags: fLocal | fAdmin | fLoading | fNoScript, since: "4.0.0", cost: "O(1)", summary: "Return an empty list", local: func(c *conn, _ [][]byte) { c.w.Array(0) }},
-			helpCommand(),
+		{Spec: command.Spec{Name: "module", Arity: -2, Group: "server", Since: "4.0.0", Cost: "O(1)",
+			Summary: "Modules are not supported"}, subs: []*row{
+			{Spec: command.Spec{Name: "list", Arity: 2,
+				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "4.0.0", Cost: "O(1)",
+				Summary: "Return an empty list"}, local: func(c *conn, _ [][]byte) { c.w.Array(0) }},
 		}},
-		{name: "lastsave", arity: 1, flags: fLocal | fLoading | fFast, acl: catAdmin | catDangerous, group: "server", since: "1.0.0", cost: "O(1)", summary: "Get the Unix time of the latest snapshot, or 0 if there is none",
-			local: func(c *conn, _ [][]byte) { c.w.Int(c.srv.backend.Status().SnapshotTime) }},
-		{name: "monitor", arity: 1, flags: fLocal | fAdmin | fLoading | fNoScript | fNoMulti, group: "server", since: "1.0.0", cost: "O(1)", summary: "Stream the commands of this node's clients, except admin commands and those with passwords; on the leader, also the commands of scripts", local: monitor},
-		{name: "shutdown", arity: -1, flags: fLocal | fAdmin | fLoading | fNoScript | fNoMulti, group: "server", since: "1.0.0", cost: "waits for the cluster", syntax: "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
-			summary: "Shut this node down gracefully; a supervisor may restart it", local: shutdown},
-		{name: "time", arity: 1, flags: fLocal | fLoading | fFast, group: "server", since: "2.6.0", cost: "O(1)", summary: "Get this node's clock: seconds and microseconds",
+		{Spec: command.Spec{Name: "lastsave", Arity: 1, Flags: command.Local | command.Loading | command.Fast,
+			ACL: command.CatAdmin | command.CatDangerous, Group: "server", Since: "1.0.0", Cost: "O(1)",
+			Summary: "Get the Unix time of the latest snapshot, or 0 if there is none"},
+			answer: func(s *Server, w *wire.Writer, _ [][]byte) { w.Int(s.backend.Status().SnapshotTime) }},
+		{Spec: command.Spec{Name: "monitor", Arity: 1,
+			Flags: command.Local | command.Admin | command.Loading | command.NoScript | command.NoMulti, Group: "server",
+			Since: "1.0.0", Cost: "O(1)",
+			Summary: "Stream the commands of this node's clients, except admin commands and those with passwords; on the leader, also the commands of scripts"},
+			local: monitor},
+		{Spec: command.Spec{Name: "shutdown", Arity: -1,
+			Flags: command.Local | command.Admin | command.Loading | command.NoScript | command.NoMulti, Group: "server",
+			Since: "1.0.0", Cost: "waits for the cluster", Syntax: "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
+			Summary: "Shut this node down gracefully; a supervisor may restart it"}, local: shutdown},
+		{Spec: command.Spec{Name: "time", Arity: 1, Flags: command.Local | command.Loading | command.Fast, Group: "server",
+			Since: "2.6.0", Cost: "O(1)", Summary: "Get this node's clock: seconds and microseconds"},
 			local: func(c *conn, _ [][]byte) {
-				tellTime(&c.w, c.srv.cfg.now().UnixMicro())
-			},
-			// Log time stands still while a script runs.
-			inScript: func(h *host, w *wire.Writer, _ [][]byte) { tellTime(w, int64(h.view.Wall())/1000) }},
-		{name: "wait", arity: 3, flags: fRead | fNoData | fNoScript, acl: catConnection, group: "generic", since: "3.0.0", cost: "O(1)", syntax: "numreplicas timeout",
-			summary: "Return how many replicas have this connection's writes on disk; always enough for a quorum, and never waits for more", parse: parseWait, tell: tellWait},
-		{name: "waitaof", arity: 4, flags: fRead | fNoData | fNoScript, acl: catConnection | catBlocking, group: "generic", since: "7.2.0", cost: "O(1)", syntax: "numlocal numreplicas timeout",
-			summary: "Return 1 and the result of WAIT: acknowledged writes are already synced on a quorum", parse: parseWaitAOF, tell: tellWaitAOF},
+				writeTime(&c.w, c.srv.cfg.now().UnixMicro())
+			}, inScript: func(h *host, w *wire.Writer, _ [][]byte) {
+				writeTime(w, int64(h.view.Wall())/1000) // log time stands still while a script runs
+			}},
+		{Spec: command.Spec{Name: "wait", Arity: 3, Flags: command.Read | command.NoData | command.NoScript,
+			ACL: command.CatConnection, Group: "generic", Since: "3.0.0", Cost: "O(1)", Syntax: "numreplicas timeout",
+			Summary: "Return how many replicas have this connection's writes on disk; always enough for a quorum, and never waits for more",
+			Parse:   parseWait, Reply: s.replyWait}},
+		{Spec: command.Spec{Name: "waitaof", Arity: 4, Flags: command.Read | command.NoData | command.NoScript,
+			ACL: command.CatConnection | command.CatBlocking, Group: "generic", Since: "7.2.0", Cost: "O(1)",
+			Syntax:  "numlocal numreplicas timeout",
+			Summary: "Return 1 and the result of WAIT: acknowledged writes are already synced on a quorum",
+			Parse:   parseWaitAOF, Reply: s.replyWaitAOF}},
 	}
 }
 
-// tellTime writes microseconds since the Unix epoch as TIME does.
-func tellTime(w *wire.Writer, now int64) {
+// writeTime writes microseconds since the Unix epoch as TIME does.
+func writeTime(w *wire.Writer, now int64) {
 	w.Array(2)
 	w.BulkString(strconv.FormatInt(now/1e6, 10))
 	w.BulkString(strconv.FormatInt(now%1e6, 10))
@@ -62,8 +97,8 @@ func tellTime(w *wire.Writer, now int64) {
 
 func bgSave(c *conn, args [][]byte) {
 	switch {
-	case len(args) > 2 || len(args) == 2 && !is(args[1], "schedule"):
-		c.w.Error(errSyntax)
+	case len(args) > 2 || len(args) == 2 && !command.Is(args[1], "schedule"):
+		c.w.Error(command.ErrSyntax)
 		return
 	case c.srv.admin == nil:
 		c.w.Error("ERR this server can't change the cluster")
@@ -89,11 +124,11 @@ func bgSave(c *conn, args [][]byte) {
 func shutdown(c *conn, args [][]byte) {
 	for _, a := range args[1:] {
 		switch {
-		case is(a, "abort"):
+		case command.Is(a, "abort"):
 			c.w.Error("ERR No shutdown in progress.")
 			return
-		case !is(a, "nosave") && !is(a, "save") && !is(a, "now") && !is(a, "force"):
-			c.w.Error(errSyntax)
+		case !command.Is(a, "nosave") && !command.Is(a, "save") && !command.Is(a, "now") && !command.Is(a, "force"):
+			c.w.Error(command.ErrSyntax)
 			return
 		}
 	}
@@ -107,24 +142,24 @@ func shutdown(c *conn, args [][]byte) {
 }
 
 // parseWait is a read, so that it comes behind the earlier writes of the connection.
-func parseWait(r *request) string {
-	n, ok := wire.ParseInt(r.args[1])
-	timeout, ok2 := wire.ParseInt(r.args[2])
+func parseWait(r *command.Request) string {
+	n, ok := wire.ParseInt(r.Args[1])
+	timeout, ok2 := wire.ParseInt(r.Args[2])
 	switch {
 	case !ok || n < 0:
-		return errInteger
+		return command.ErrInteger
 	case !ok2:
 		return "ERR timeout is not an integer or out of range"
 	case timeout < 0:
 		return "ERR timeout is negative"
 	}
-	r.cmd.Op, r.stale = statemachine.OpDBSize, false
+	r.Cmd.Op, r.Stale = statemachine.OpDBSize, false
 	return ""
 }
 
-// tellWait counts the nodes that have all that was committed. The leader knows;
+// replyWait counts the nodes that have all that was committed. The leader knows;
 // others know that a majority has it.
-func tellWait(s *Server, w *wire.Writer, _ statemachine.Result, _ *slot) {
+func (s *Server) replyWait(_ *command.Env, w *wire.Writer, _ statemachine.Result, _ uint64) {
 	st := s.backend.Status()
 	voters, have := 0, 0
 	for _, m := range st.Members {
@@ -138,18 +173,18 @@ func tellWait(s *Server, w *wire.Writer, _ statemachine.Result, _ *slot) {
 	w.Int(int64(max(have, voters/2)))
 }
 
-func parseWaitAOF(r *request) string {
-	if n, ok := wire.ParseInt(r.args[1]); !ok {
-		return errInteger
+func parseWaitAOF(r *command.Request) string {
+	if n, ok := wire.ParseInt(r.Args[1]); !ok {
+		return command.ErrInteger
 	} else if n != 0 && n != 1 {
 		return "ERR value is out of range, value must between 0 and 1"
 	}
-	r.args = r.args[1:]
+	r.Args = r.Args[1:]
 	return parseWait(r)
 }
 
-func tellWaitAOF(s *Server, w *wire.Writer, res statemachine.Result, sl *slot) {
+func (s *Server) replyWaitAOF(env *command.Env, w *wire.Writer, res statemachine.Result, aux uint64) {
 	w.Array(2)
 	w.Int(1)
-	tellWait(s, w, res, sl)
+	s.replyWait(env, w, res, aux)
 }

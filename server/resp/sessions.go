@@ -1,10 +1,10 @@
 package resp
 
 import (
-	"math/rand/v2"
 	"strconv"
 
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -12,35 +12,41 @@ func init() { register(sessionCommands) }
 
 // sessionCommands give exactly-once writes: a session is one stream of numbered
 // writes, and a repeated one is answered with what it was answered before.
-func sessionCommands() []command {
-	session := func(op statemachine.Op) func(*request) string {
-		return func(r *request) string {
-			r.cmd.Op = op
-			if len(r.args) > 2 {
-				id, ok := sessionID(r.args[2])
+func sessionCommands(s *Server) []row {
+	session := func(op statemachine.Op) command.Parser {
+		return func(r *command.Request) string {
+			r.Cmd.Op = op
+			if len(r.Args) > 2 {
+				id, ok := sessionID(r.Args[2])
 				if !ok {
-					return errInteger
+					return command.ErrInteger
 				}
-				r.cmd.Num = id
+				r.Cmd.Num = id
 			}
 			return ""
 		}
 	}
-	return []command{
-		{name: "session", arity: -2, group: "session", summary: "Sessions make writes take effect exactly once", subs: []*command{
-			{name: "open", arity: 2, flags: fWrite | fFast | fNoScript | fNoMulti, cost: "O(1)",
-				summary: "Open a session; returns its id", parse: session(statemachine.OpSessionOpen)},
-			{name: "keepalive", arity: 3, flags: fWrite | fFast | fNoScript | fNoMulti, syntax: "session", cost: "O(1)",
-				summary: "Keep a session from expiring", parse: session(statemachine.OpSessionKeep)},
-			{name: "close", arity: 3, flags: fWrite | fFast | fNoScript | fNoMulti, syntax: "session", cost: "O(1)",
-				summary: "Close a session", parse: session(statemachine.OpSessionClose)},
-			{name: "info", arity: 3, flags: fRead | fFast | fNoScript, syntax: "session", cost: "O(1)",
-				summary: "Get the last sequence number that ran", parse: session(statemachine.OpSession)},
-			helpCommand(),
+	return []row{
+		{Spec: command.Spec{Name: "session", Arity: -2, Group: "session",
+			Summary: "Sessions make writes take effect exactly once"}, subs: []*row{
+			{Spec: command.Spec{Name: "open", Arity: 2,
+				Flags: command.Write | command.Fast | command.NoScript | command.NoMulti, Cost: "O(1)",
+				Summary: "Open a session; returns its id", Parse: session(statemachine.OpSessionOpen)}},
+			{Spec: command.Spec{Name: "keepalive", Arity: 3,
+				Flags: command.Write | command.Fast | command.NoScript | command.NoMulti, Syntax: "session", Cost: "O(1)",
+				Summary: "Keep a session from expiring", Parse: session(statemachine.OpSessionKeep)}},
+			{Spec: command.Spec{Name: "close", Arity: 3,
+				Flags: command.Write | command.Fast | command.NoScript | command.NoMulti, Syntax: "session", Cost: "O(1)",
+				Summary: "Close a session", Parse: session(statemachine.OpSessionClose)}},
+			{Spec: command.Spec{Name: "info", Arity: 3, Flags: command.Read | command.Fast | command.NoScript,
+				Syntax: "session", Cost: "O(1)", Summary: "Get the last sequence number that ran",
+				Parse: session(statemachine.OpSession)}},
 		}},
-		{name: "once", arity: -4, flags: fWrite | fGrows | fNoScript | fNoMulti, group: "session", cost: "that of the command",
-			syntax:  "session sequence command [argument ...]",
-			summary: "Run a write exactly once per session and sequence number, however often it is retried", parse: parseOnce},
+		{Spec: command.Spec{Name: "once", Arity: -4,
+			Flags: command.Write | command.DenyOOM | command.NoScript | command.NoMulti, Group: "session",
+			Cost: "that of the command", Syntax: "session sequence command [argument ...]",
+			Summary: "Run a write exactly once per session and sequence number, however often it is retried",
+			Parse:   s.parseOnce}},
 	}
 }
 
@@ -48,7 +54,7 @@ func sessionCommands() []command {
 func sessionAndSeq(session, number []byte) (id int64, seq uint64, text string) {
 	id, ok := sessionID(session)
 	if !ok {
-		return 0, 0, errInteger
+		return 0, 0, command.ErrInteger
 	}
 	seq, err := strconv.ParseUint(string(number), 10, 64)
 	if err != nil || seq == 0 {
@@ -63,32 +69,28 @@ func sessionID(b []byte) (int64, bool) {
 }
 
 // parseOnce wraps the command behind the session and the number.
-func parseOnce(r *request) string {
-	id, seq, text := sessionAndSeq(r.args[1], r.args[2])
+func (s *Server) parseOnce(r *command.Request) string {
+	id, seq, text := sessionAndSeq(r.Args[1], r.Args[2])
 	if text != "" {
 		return text
 	}
-	outer := r.args
-	r.args = outer[3:]
-	cmd, text := r.srv.table.lookup(r.args)
+	args := r.Args[3:]
+	cmd, text := s.table.lookup(args)
 	if text != "" {
 		return text
 	}
-	if cmd.flags&(fWrite|fScript) == 0 || cmd.parse == nil || cmd.group == "session" {
-		return "ERR '" + cmd.fullName() + "' can't run inside ONCE, which takes a write of keys"
+	if cmd.Flags&(command.Write|command.Script) == 0 || cmd.Parse == nil || cmd.Group == "session" {
+		return "ERR '" + cmd.FullName() + "' can't run inside ONCE, which takes a write of keys"
 	}
-	if text := may(r.user, cmd, r.args); text != "" {
+	if text := may(r.User, cmd, args); text != "" {
 		return text
 	}
-	if text := r.parse(cmd); text != "" {
+	if text := r.Prepare(&cmd.Spec, args, r.Caller); text != "" {
 		return text
 	}
-	if r.cmd.Op.ReadOnly() { // BITFIELD with GET alone
-		return "ERR '" + cmd.fullName() + "' without a write can't run inside ONCE"
+	if r.Cmd.Op.ReadOnly() { // BITFIELD with GET alone
+		return "ERR '" + cmd.FullName() + "' without a write can't run inside ONCE"
 	}
-	r.cmd.Draw(rand.NewPCG(uint64(id), seq).Uint64()) // a repetition must be the same bytes
-	r.told = cmd
-	r.inner = statemachine.AppendCommand(r.inner[:0], r.cmd)
-	r.cmd = statemachine.Command{Op: statemachine.OpOnce, Num: id, Seq: seq, Args: append(r.cmd.Args[:0], r.inner)}
+	r.Once(id, seq)
 	return ""
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 )
 
 // slowlog keeps the requests that took long, from the moment that they were read
@@ -86,57 +87,63 @@ func (l *slowlog) end(e *slow) {
 func init() { register(slowCommands) }
 
 // slowCommands tell what took long.
-func slowCommands() []command {
-	return []command{
-		{name: "slowlog", arity: -2, group: "server", since: "2.2.12", cost: "O(n)", summary: "Inspect this node's slow log; CONFIG SET slowlog-log-slower-than enables it", subs: []*command{
-			{name: "get", arity: -2, flags: fLocal | fAdmin | fLoading, since: "2.2.12", cost: "O(n)", syntax: "[count]", summary: "Get the latest slow log entries; durations include replication and fsync", local: slowGet},
-			{name: "len", arity: 2, flags: fLocal | fAdmin | fLoading, since: "2.2.12", cost: "O(1)", summary: "Count the slow log entries", local: func(c *conn, _ [][]byte) {
-				l := &c.srv.slowlog
-				l.mu.Lock()
-				defer l.mu.Unlock()
-				c.w.Int(int64(len(l.list)))
-			}},
-			{name: "reset", arity: 2, flags: fLocal | fAdmin | fLoading, since: "2.2.12", cost: "O(n)", summary: "Empty the slow log", local: func(c *conn, _ [][]byte) {
-				l := &c.srv.slowlog
-				l.mu.Lock()
-				defer l.mu.Unlock()
-				l.list = nil
-				c.w.Status("OK")
-			}},
-			helpCommand(),
+func slowCommands(*Server) []row {
+	return []row{
+		{Spec: command.Spec{Name: "slowlog", Arity: -2, Group: "server", Since: "2.2.12", Cost: "O(n)",
+			Summary: "Inspect this node's slow log; CONFIG SET slowlog-log-slower-than enables it"}, subs: []*row{
+			{Spec: command.Spec{Name: "get", Arity: -2, Flags: command.Local | command.Admin | command.Loading,
+				Since: "2.2.12", Cost: "O(n)", Syntax: "[count]",
+				Summary: "Get the latest slow log entries; durations include replication and fsync"}, answer: slowGet},
+			{Spec: command.Spec{Name: "len", Arity: 2, Flags: command.Local | command.Admin | command.Loading,
+				Since: "2.2.12", Cost: "O(1)", Summary: "Count the slow log entries"},
+				answer: func(s *Server, w *wire.Writer, _ [][]byte) {
+					l := &s.slowlog
+					l.mu.Lock()
+					defer l.mu.Unlock()
+					w.Int(int64(len(l.list)))
+				}},
+			{Spec: command.Spec{Name: "reset", Arity: 2, Flags: command.Local | command.Admin | command.Loading,
+				Since: "2.2.12", Cost: "O(n)", Summary: "Empty the slow log"},
+				answer: func(s *Server, w *wire.Writer, _ [][]byte) {
+					l := &s.slowlog
+					l.mu.Lock()
+					defer l.mu.Unlock()
+					l.list = nil
+					w.Status("OK")
+				}},
 		}},
 	}
 }
 
-func slowGet(c *conn, args [][]byte) {
+func slowGet(s *Server, w *wire.Writer, args [][]byte) {
 	count := int64(10)
 	if len(args) > 2 {
 		n, ok := wire.ParseInt(args[2])
 		if !ok || n < -1 || len(args) > 3 {
-			c.w.Error("ERR count should be greater than or equal to -1")
+			w.Error("ERR count should be greater than or equal to -1")
 			return
 		}
 		count = n
 	}
-	l := &c.srv.slowlog
+	l := &s.slowlog
 	l.mu.Lock()
 	list := append([]slow(nil), l.list...)
 	l.mu.Unlock()
 	if count < 0 || count > int64(len(list)) {
 		count = int64(len(list))
 	}
-	c.w.Array(int(count))
+	w.Array(int(count))
 	for i := range int(count) {
 		e := &list[len(list)-1-i]
-		c.w.Array(6)
-		c.w.Int(e.id)
-		c.w.Int(e.at.Unix())
-		c.w.Int(e.took.Microseconds())
-		c.w.Array(len(e.args))
+		w.Array(6)
+		w.Int(e.id)
+		w.Int(e.at.Unix())
+		w.Int(e.took.Microseconds())
+		w.Array(len(e.args))
 		for _, a := range e.args {
-			c.w.Bulk(a)
+			w.Bulk(a)
 		}
-		c.w.BulkString(e.peer)
-		c.w.BulkString(e.name)
+		w.BulkString(e.peer)
+		w.BulkString(e.name)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/node"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -18,13 +19,16 @@ const errNoReplicas = "ERR raftkv cannot feed a Redis replica; redis-cli --rdb s
 
 func init() { register(syncCommands) }
 
-func syncCommands() []command {
-	const flags = fLocal | fAdmin | fNoScript
-	return []command{
-		{name: "sync", arity: 1, flags: flags | fNoMulti, group: "server", since: "1.0.0", cost: "O(n) in the data",
-			summary: "Send a point-in-time RDB file and close the connection; needs read access to all keys", run: beginExport},
-		{name: "replconf", arity: -1, flags: flags | fLoading, group: "server", since: "3.0.0", cost: "O(1)", syntax: "[option value ...]",
-			summary: "Accept the options that redis-cli --rdb sends before SYNC; disconnect replicas", local: replconf},
+func syncCommands(*Server) []row {
+	const flags = command.Local | command.Admin | command.NoScript
+	return []row{
+		{Spec: command.Spec{Name: "sync", Arity: 1, Flags: flags | command.NoMulti, Group: "server", Since: "1.0.0",
+			Cost:    "O(n) in the data",
+			Summary: "Send a point-in-time RDB file and close the connection; needs read access to all keys"},
+			run: beginExport},
+		{Spec: command.Spec{Name: "replconf", Arity: -1, Flags: flags | command.Loading, Group: "server", Since: "3.0.0",
+			Cost: "O(1)", Syntax: "[option value ...]",
+			Summary: "Accept the options that redis-cli --rdb sends before SYNC; disconnect replicas"}, local: replconf},
 	}
 }
 
@@ -32,15 +36,15 @@ func replconf(c *conn, args [][]byte) {
 	for option := range slices.Chunk(args[1:], 2) {
 		switch {
 		case len(option) != 2:
-			c.w.Error(errSyntax)
-		case is(option[0], "capa"), is(option[0], "rdb-only"), is(option[0], "version"):
+			c.w.Error(command.ErrSyntax)
+		case command.Is(option[0], "capa"), command.Is(option[0], "rdb-only"), command.Is(option[0], "version"):
 			continue
-		case is(option[0], "listening-port"):
+		case command.Is(option[0], "listening-port"):
 			// A replica would fall back to SYNC, and repeat it forever.
 			c.w.Error(errNoReplicas)
 			c.last = true
 		default:
-			c.w.Error("ERR Unrecognized REPLCONF option: " + clip(option[0], 128))
+			c.w.Error("ERR Unrecognized REPLCONF option: " + command.Clip(option[0], 128))
 		}
 		return
 	}

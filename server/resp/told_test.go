@@ -9,7 +9,7 @@ import (
 // What a script may hold is limited by its memory, and not by what a client reads at most.
 func TestScriptsGetLongReplies(t *testing.T) {
 	const n = 1<<20 + 1
-	v := told(2, func(w *wire.Writer) {
+	v := captureReply(2, func(w *wire.Writer) {
 		w.Array(n)
 		for range n {
 			w.Int(0)

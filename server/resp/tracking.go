@@ -7,6 +7,7 @@ import (
 
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/feed"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -77,12 +78,17 @@ func (t *tracked) forget(c *conn) {
 }
 
 // trackingCommands are subcommands of CLIENT.
-func trackingCommands() []*command {
-	return []*command{
-		{name: "tracking", arity: -3, flags: fLocal | fLoading | fNoScript, since: "6.0.0", cost: "O(1)", syntax: "ON | OFF [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
-			summary: "Receive invalidations for client-side caching (RESP3 only); NOLOOP is ignored", local: clientTracking},
-		{name: "caching", arity: 3, flags: fLocal | fLoading | fNoScript, since: "6.0.0", cost: "O(1)", syntax: "YES | NO", summary: "Track the keys of the next command, or don't", local: clientCaching},
-		{name: "trackinginfo", arity: 2, flags: fLocal | fLoading | fNoScript, since: "6.2.0", cost: "O(1)", summary: "Describe the tracking state of the connection", local: trackingInfo},
+func trackingCommands() []*row {
+	return []*row{
+		{Spec: command.Spec{Name: "tracking", Arity: -3, Flags: command.Local | command.Loading | command.NoScript,
+			Since: "6.0.0", Cost: "O(1)",
+			Syntax:  "ON | OFF [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
+			Summary: "Receive invalidations for client-side caching (RESP3 only); NOLOOP is ignored"}, local: clientTracking},
+		{Spec: command.Spec{Name: "caching", Arity: 3, Flags: command.Local | command.Loading | command.NoScript,
+			Since: "6.0.0", Cost: "O(1)", Syntax: "YES | NO", Summary: "Track the keys of the next command, or don't"},
+			local: clientCaching},
+		{Spec: command.Spec{Name: "trackinginfo", Arity: 2, Flags: command.Local | command.Loading | command.NoScript,
+			Since: "6.2.0", Cost: "O(1)", Summary: "Describe the tracking state of the connection"}, local: trackingInfo},
 	}
 }
 
@@ -90,32 +96,32 @@ func clientTracking(c *conn, args [][]byte) {
 	var t tracking
 	for i := 3; i < len(args); i++ {
 		switch {
-		case is(args[i], "prefix") && i+1 < len(args):
+		case command.Is(args[i], "prefix") && i+1 < len(args):
 			i++
 			t.prefixes = append(t.prefixes, string(args[i]))
-		case is(args[i], "bcast"):
+		case command.Is(args[i], "bcast"):
 			t.bcast = true
-		case is(args[i], "optin"):
+		case command.Is(args[i], "optin"):
 			t.optIn = true
-		case is(args[i], "optout"):
+		case command.Is(args[i], "optout"):
 			t.optOut = true
-		case is(args[i], "noloop"):
+		case command.Is(args[i], "noloop"):
 			t.noLoop = true
-		case is(args[i], "redirect"):
+		case command.Is(args[i], "redirect"):
 			c.w.Error("ERR REDIRECT is not supported; use RESP3")
 			return
 		default:
-			c.w.Error(errSyntax)
+			c.w.Error(command.ErrSyntax)
 			return
 		}
 	}
 	switch {
-	case is(args[2], "off"):
+	case command.Is(args[2], "off"):
 		c.untrack()
 		c.w.Status("OK")
 		return
-	case !is(args[2], "on"):
-		c.w.Error(errSyntax)
+	case !command.Is(args[2], "on"):
+		c.w.Error(command.ErrSyntax)
 		return
 	case c.w.Proto != 3:
 		c.w.Error("ERR tracking needs RESP3: HELLO 3")
@@ -135,7 +141,7 @@ func clientTracking(c *conn, args [][]byte) {
 	}
 	size := 0
 	for _, p := range t.prefixes {
-		if text := c.req.tooLong([]byte(p)); text != "" {
+		if text := c.srv.env.CheckKey([]byte(p)); text != "" {
 			c.w.Error(text)
 			return
 		}
@@ -158,12 +164,12 @@ func clientTracking(c *conn, args [][]byte) {
 }
 
 func clientCaching(c *conn, args [][]byte) {
-	yes := is(args[2], "yes")
+	yes := command.Is(args[2], "yes")
 	switch {
 	case !c.track.on:
 		c.w.Error("ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled")
-	case !yes && !is(args[2], "no"):
-		c.w.Error(errSyntax)
+	case !yes && !command.Is(args[2], "no"):
+		c.w.Error(command.ErrSyntax)
 	case yes && !c.track.optIn:
 		c.w.Error("ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.")
 	case !yes && !c.track.optOut:
@@ -196,7 +202,7 @@ func trackingInfo(c *conn, _ [][]byte) {
 	}
 	c.w.Map(3)
 	c.w.BulkString("flags")
-	statuses(&c.w, flags)
+	command.WriteStatuses(&c.w, flags)
 	c.w.BulkString("redirect")
 	c.w.Int(redirect)
 	c.w.BulkString("prefixes")
@@ -245,10 +251,10 @@ func (c *conn) noteKeys(list ...queued) {
 	}
 	each := func(f func(key []byte)) {
 		for _, q := range list {
-			if q.cmd.flags&fRead == 0 {
+			if q.cmd.Flags&command.Read == 0 {
 				continue
 			}
-			q.cmd.eachKey(q.args, func(i int, _ keyUse) bool {
+			q.cmd.EachKey(q.args, func(i int, _ command.KeyUse) bool {
 				f(q.args[i])
 				return true
 			})

@@ -2,14 +2,13 @@ package resp
 
 import (
 	"errors"
-	"math"
 	"os"
-	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -33,31 +32,24 @@ const unknownWait = 5 * time.Second
 // waitPause is the time between attempts to wait anew while the node is overloaded.
 const waitPause = 50 * time.Millisecond
 
-// wait runs a command that waits while there is nothing for it. parse makes the command that doesn't
-// wait, which runs in MULTI, and puts the time into request.wait.
+// wait runs a blocking command. Its parser builds the non-blocking form, and sets Request.Blocks.
 func wait(c *conn, args [][]byte) bool {
-	cmd := c.newest
-	r := c.start(args)
-	if text := r.parse(cmd); text != "" {
-		c.w.Error(text)
-		c.answer()
+	r := c.prepare(c.newest, args)
+	if r == nil {
 		return true
 	}
-	if !r.waits || c.srv.cfg.Waits == nil {
-		c.request(cmd, r)
+	if !r.Blocks || c.srv.cfg.Waits == nil {
+		c.request(c.newest, r)
 		return true
 	}
-	if r.told != nil {
-		cmd = r.told
-	}
-	s := &slot{aux: r.aux, proto: int8(c.w.Proto)}
-	inner := r.cmd
+	cmd, aux := r.Spec, r.Aux
+	inner := r.Cmd
 	inner.Args = nil
-	for _, a := range r.cmd.Args {
+	for _, a := range r.Cmd.Args {
 		inner.Args = append(inner.Args, append([]byte{}, a...)) // the client may send more
 	}
 	c.slow = nil // Redis doesn't log how long they waited
-	limit := r.wait
+	limit := r.Timeout
 	if answered, ok := c.runAhead(); answered || !ok {
 		return ok
 	}
@@ -65,9 +57,9 @@ func wait(c *conn, args [][]byte) bool {
 	result, text, end := c.waitFor(blockedCommand{inner: inner}, limit)
 	c.waiting.now.Store(false)
 	res := statemachine.Result{Kind: statemachine.ResultNil}
-	if len(result) > writeChunk && cmd.group == "stream" { // popped elements are decoded, so that they can be put back
+	if len(result) > writeChunk && cmd.Group == "stream" { // popped elements are decoded, so that they can be put back
 		c.wrote = c.wrote || !inner.Op.ReadOnly()
-		c.answerPaged(cmd, *s, result)
+		c.answerPaged(cmd, slot{aux: aux, proto: int8(c.w.Proto)}, result)
 		return true
 	} else if result != nil {
 		res, text, _ = decoded(result)
@@ -86,7 +78,7 @@ func wait(c *conn, args [][]byte) bool {
 		c.wrote = c.wrote || !inner.Op.ReadOnly()
 		c.dropSent()
 		c.notePopped(inner, result)
-		tellOne(c.srv, &c.w, cmd, res, s)
+		cmd.WriteReply(c.srv.env, &c.w, &res, aux)
 	}
 	c.answer()
 	return true
@@ -278,17 +270,17 @@ func clientUnblock(c *conn, args [][]byte) {
 	how := int32(unblockTimeout)
 	switch {
 	case len(args) > 4:
-		c.w.Error(errSyntax)
+		c.w.Error(command.ErrSyntax)
 		return
-	case len(args) == 4 && is(args[3], "error"):
+	case len(args) == 4 && command.Is(args[3], "error"):
 		how = unblockError
-	case len(args) == 4 && !is(args[3], "timeout"):
+	case len(args) == 4 && !command.Is(args[3], "timeout"):
 		c.w.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 		return
 	}
 	id, ok := wire.ParseInt(args[2])
 	if !ok {
-		c.w.Error(errInteger)
+		c.w.Error(command.ErrInteger)
 		return
 	}
 	ended := int64(0)
@@ -300,18 +292,4 @@ func clientUnblock(c *conn, args [][]byte) {
 		}
 	}
 	c.w.Int(ended)
-}
-
-// parseSeconds reads the time that a command waits.
-func parseSeconds(b []byte) (d time.Duration, text string) {
-	f, err := strconv.ParseFloat(string(b), 64)
-	switch {
-	case err != nil || math.IsNaN(f) || math.IsInf(f, 0):
-		return 0, "ERR timeout is not a float or out of range"
-	case f < 0:
-		return 0, "ERR timeout is negative"
-	case f > math.MaxInt64/1e9:
-		return 0, "ERR timeout is out of range"
-	}
-	return time.Duration(math.Ceil(f*1e3)) * time.Millisecond, ""
 }

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -10,12 +9,13 @@ import (
 
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
 const (
-	writeChunk = 64 << 10 // of replies gathered before they are sent
-	bulkDirect = 16 << 10 // a longer value is sent from where it is
+	writeChunk = command.ChunkBytes // of replies gathered before they are sent
+	bulkDirect = 16 << 10           // a longer value is sent from where it is
 )
 
 // desk is the room in which a writer works. One that waits has none: most
@@ -98,7 +98,7 @@ func (c *conn) format(d *desk, s *slot) bool {
 		c.srv.slowlog.end(s.slow)
 	}
 	from := w.Len()
-	ok := c.tell(w, s, &d.results)
+	ok := c.writeReply(w, s, &d.results)
 	if s.ran != nil && w.Len() > from {
 		c.srv.errors.observe(s.ran, w.Bytes()[from:])
 	}
@@ -129,8 +129,8 @@ func (s *Server) measure(slots []slot) {
 	}
 }
 
-// tell writes the reply of a slot. It returns false if the client is gone.
-func (c *conn) tell(w *wire.Writer, s *slot, results *statemachine.ResultDecoder) bool {
+// writeReply writes the reply of a slot. It returns false if the client is gone.
+func (c *conn) writeReply(w *wire.Writer, s *slot, results *statemachine.ResultDecoder) bool {
 	if !c.hungUp && c.hangsUp(s) {
 		c.hungUp = true
 		c.stop()
@@ -147,8 +147,8 @@ func (c *conn) tell(w *wire.Writer, s *slot, results *statemachine.ResultDecoder
 		return true
 	}
 	if s.reply.Outcome != node.Applied {
-		if s.cmd.isInfo() {
-			s.cmd.tell(c.srv, w, statemachine.Result{Kind: statemachine.ResultNil}, s)
+		if isInfo(s.cmd) {
+			s.cmd.Reply(c.srv.env, w, statemachine.Result{Kind: statemachine.ResultNil}, s.aux)
 			return true
 		}
 		if s.late {
@@ -159,78 +159,27 @@ func (c *conn) tell(w *wire.Writer, s *slot, results *statemachine.ResultDecoder
 		return true
 	}
 	if b := s.reply.Result; len(b) > writeChunk && statemachine.ResultKind(b[0]) == statemachine.ResultArray {
-		_, ok := c.tellLarge(w, s, b)
-		return ok
+		return c.writeLarge(w, s, b)
 	}
 	res, err := results.Decode(s.reply.Result)
 	switch {
 	case err != nil:
 		w.Error("ERR invalid reply from the node: " + err.Error())
-	case res.Kind == statemachine.ResultBytes && len(res.Bytes) > bulkDirect && s.cmd.tell == nil:
-		c.srv.lookups(s.cmd, res, s.aux)
+	case res.Kind == statemachine.ResultBytes && len(res.Bytes) > bulkDirect && s.cmd.Reply == nil:
+		c.srv.env.CountLookups(s.cmd, res, s.aux)
 		w.BulkHead(len(res.Bytes))
 		if !c.send(w) || !c.sendBytes(res.Bytes) {
 			return false
 		}
 		w.BulkEnd()
-	case res.Kind == statemachine.ResultBytes && len(res.Bytes) > bulkDirect && s.cmd.group == "scripting" && res.Bytes[0] == '$':
+	case res.Kind == statemachine.ResultBytes && len(res.Bytes) > bulkDirect && s.cmd.Group == "scripting" && res.Bytes[0] == '$':
 		return c.send(w) && c.sendBytes(res.Bytes) // a script's string is the same in both protocols
-	case s.cmd.tell == nil && res.Kind != statemachine.ResultError:
-		c.srv.lookups(s.cmd, res, s.aux)
-		writeResult(w, res)
+	case s.parts != nil && res.Kind != statemachine.ResultError:
+		replyTransaction(c.srv.env, w, res, s.parts)
 	default:
-		tellOne(c.srv, w, s.cmd, *res, s)
+		s.cmd.WriteReply(c.srv.env, w, res, s.aux)
 	}
 	return true
-}
-
-// tellOne writes the result of one command.
-func tellOne(srv *Server, w *wire.Writer, cmd *command, res statemachine.Result, s *slot) {
-	if res.Kind != statemachine.ResultError {
-		srv.lookups(cmd, &res, s.aux)
-	}
-	switch {
-	case res.Kind == statemachine.ResultError:
-		// The state machine has one operation for many commands.
-		if text, named := bytes.CutPrefix(res.Bytes, []byte(errExpireIn)); named {
-			_, text, _ = bytes.Cut(text, []byte("'"))
-			w.Error(errExpireIn + cmd.fullName() + "'" + string(text))
-			return
-		}
-		w.Error(string(res.Bytes))
-	case cmd.tell != nil:
-		cmd.tell(srv, w, res, s)
-	default:
-		tellResult(w, res)
-	}
-}
-
-// errExpireIn is what the error of a wrong deadline starts with; the name of the command follows.
-const errExpireIn = "ERR invalid expire time in '"
-
-// tellResult writes a result as it is.
-func tellResult(w *wire.Writer, r statemachine.Result) { writeResult(w, &r) }
-
-func writeResult(w *wire.Writer, r *statemachine.Result) {
-	switch r.Kind {
-	case statemachine.ResultNil:
-		w.Null()
-	case statemachine.ResultOK:
-		w.Status("OK")
-	case statemachine.ResultInt:
-		w.Int(r.Int)
-	case statemachine.ResultBytes:
-		w.Bulk(r.Bytes)
-	case statemachine.ResultArray:
-		w.Array(len(r.Array))
-		for i := range r.Array {
-			writeResult(w, &r.Array[i])
-		}
-	case statemachine.ResultStatus:
-		w.Status(string(r.Bytes))
-	default:
-		w.Error(string(r.Bytes))
-	}
 }
 
 func (c *conn) send(w *wire.Writer) bool {

@@ -1,4 +1,4 @@
-package resp
+package command
 
 import (
 	wire "github.com/raftkv/raftkv/resp"
@@ -6,40 +6,40 @@ import (
 	"github.com/raftkv/raftkv/statemachine"
 )
 
-// placeQuery is a search for places that is being read. Its faults come in the order in which Redis finds them.
+// placeQuery is a geospatial search. It reports invalid arguments in the same order as Redis.
 type placeQuery struct {
 	scores statemachine.Scores
 	area   geo.Area
 	with   int64
 	count  int64 // 0: all
-	any    bool  // those that are found first
+	any    bool  // stop after count members, which need not be the nearest
 	order  int   // 1: the nearest first, -1: the farthest, 0: as they are found
 
-	radius, stores, readOnly bool // what the name of the command says: GEORADIUS and its like, GEOSEARCHSTORE, ..._RO
+	radius, stores, readOnly bool // from the command's name: GEORADIUS..., GEOSEARCHSTORE, ..._RO
 	member, point            bool // where the center comes from
 	circle, box              bool
 }
 
-// read reads a request.
+// read parses the arguments of a search.
 func (q *placeQuery) read(args [][]byte) (text string) {
 	options := 2
 	switch name := args[0]; {
-	case is(name, "georadius"), is(name, "georadius_ro"):
+	case Is(name, "georadius"), Is(name, "georadius_ro"):
 		options = 6
-		q.radius, q.readOnly = true, is(name, "georadius_ro")
+		q.radius, q.readOnly = true, Is(name, "georadius_ro")
 		if text = q.fromPoint(args[2:]); text == "" {
 			text = q.byRadius(args[4:])
 		}
-	case is(name, "georadiusbymember"), is(name, "georadiusbymember_ro"):
+	case Is(name, "georadiusbymember"), Is(name, "georadiusbymember_ro"):
 		options = 5
-		q.radius, q.readOnly = true, is(name, "georadiusbymember_ro")
+		q.radius, q.readOnly = true, Is(name, "georadiusbymember_ro")
 		if !q.scores.There() {
-			break // Redis doesn't read the area then
+			break // without a key, Redis does not check the area
 		}
 		if text = q.fromMember(args[2]); text == "" {
 			text = q.byRadius(args[3:])
 		}
-	case is(name, "geosearchstore"):
+	case Is(name, "geosearchstore"):
 		options = 3
 		q.stores, q.with = true, storeScore
 	}
@@ -54,64 +54,64 @@ func (q *placeQuery) read(args [][]byte) (text string) {
 	return text
 }
 
-// option reads one option and says how many arguments belong to it.
+// option parses one option, and returns how many arguments it took.
 func (q *placeQuery) option(name []byte, more [][]byte) (used int, text string) {
 	search, n := !q.radius, len(more)
 	switch {
-	case is(name, "withdist"):
+	case Is(name, "withdist"):
 		q.with |= withDist
-	case is(name, "withhash"):
+	case Is(name, "withhash"):
 		q.with |= withHash
-	case is(name, "withcoord"):
+	case Is(name, "withcoord"):
 		q.with |= withCoord
-	case is(name, "any"):
+	case Is(name, "any"):
 		q.any = true
-	case is(name, "asc"):
+	case Is(name, "asc"):
 		q.order = 1
-	case is(name, "desc"):
+	case Is(name, "desc"):
 		q.order = -1
-	case is(name, "count") && n > 0:
+	case Is(name, "count") && n > 0:
 		var ok bool
 		if q.count, ok = wire.ParseInt(more[0]); !ok {
-			return 0, errInteger
+			return 0, ErrInteger
 		}
 		if q.count <= 0 {
 			return 0, "ERR COUNT must be > 0"
 		}
 		return 1, ""
-	case q.radius && !q.readOnly && n > 0 && (is(name, "store") || is(name, "storedist")):
+	case q.radius && !q.readOnly && n > 0 && (Is(name, "store") || Is(name, "storedist")):
 		q.with = q.with&^storeDist | storeScore
-		if is(name, "storedist") {
+		if Is(name, "storedist") {
 			q.with |= storeDist
 		}
 		return 1, ""
-	case q.stores && is(name, "storedist"):
+	case q.stores && Is(name, "storedist"):
 		q.with |= storeDist
-	case search && is(name, "frommember") && n > 0 && !q.point:
+	case search && Is(name, "frommember") && n > 0 && !q.point:
 		q.member = true
 		return 1, q.fromMember(more[0])
-	case search && is(name, "fromlonlat") && n > 1 && !q.member:
+	case search && Is(name, "fromlonlat") && n > 1 && !q.member:
 		q.point = true
 		return 2, q.fromPoint(more)
-	case search && is(name, "byradius") && n > 1 && !q.box:
+	case search && Is(name, "byradius") && n > 1 && !q.box:
 		q.circle = true
 		return 2, q.byRadius(more)
-	case search && is(name, "bybox") && n > 2 && !q.circle:
+	case search && Is(name, "bybox") && n > 2 && !q.circle:
 		q.box = true
 		return 3, q.byBox(more)
 	default:
-		return 0, errSyntax
+		return 0, ErrSyntax
 	}
 	return 0, ""
 }
 
-// agrees refuses options that don't go together. name is the command as the client wrote it.
+// agrees rejects incompatible options. name is the command as the client wrote it.
 func (q *placeQuery) agrees(name []byte) string {
-	told := q.with&(withDist|withHash|withCoord) != 0
+	details := q.with&(withDist|withHash|withCoord) != 0
 	switch {
-	case told && q.stores:
+	case details && q.stores:
 		return "ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
-	case told && q.with&storeScore != 0:
+	case details && q.with&storeScore != 0:
 		return "ERR STORE option in GEORADIUS is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
 	case !q.radius && !q.member && !q.point:
 		return "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for " + string(name)
@@ -128,7 +128,7 @@ func (q *placeQuery) fromPoint(args [][]byte) (text string) {
 	return text
 }
 
-// fromMember takes the place of a member, if there is a key to look into.
+// fromMember centers the area on a member, if the key exists.
 func (q *placeQuery) fromMember(name []byte) string {
 	score, ok := q.scores.Of(name)
 	if !ok && q.scores.There() {

@@ -1,4 +1,4 @@
-package resp
+package command
 
 import (
 	"container/list"
@@ -6,16 +6,14 @@ import (
 	"sync"
 )
 
-// cursors remembers where scans of this node stand. Redis cursors are numbers,
-// and a key doesn't fit into one, so the number stands for a place that is kept
-// here. It is drawn at random: one of another node, or from before a restart, is
-// refused and not mistaken. Any connection may go on with it, since clients use
-// pools. It stays valid until the next but one was drawn from it, so that a lost
-// reply can be asked for again.
+// Cursors maps the SCAN cursors of this node to keys. A Redis cursor is a number, and a key does not fit into one.
 //
-// Limits: at most max places and maxBytes of keys; beyond, the place that was not used for the
-// longest time goes, and its scan is told "invalid cursor".
-type cursors struct {
+// Cursors are random, so one from another node or from before a restart is not mistaken for a local one. Any
+// connection may use a cursor, because clients have pools. It stays valid until its successor has been used, so
+// that a client can retry after a lost reply.
+//
+// Above max cursors or maxCursorBytes of keys, the least recently used cursor is dropped.
+type Cursors struct {
 	mu    sync.Mutex
 	max   int
 	left  int // bytes of keys that are still free
@@ -26,27 +24,29 @@ type cursors struct {
 
 type cursor struct {
 	id    uint64
-	prev  uint64 // the one that it came from
+	prev  uint64 // its predecessor in the scan
 	after string
 }
 
+// Limits of the cursors of one node.
 const (
-	maxCursors     = 16384
+	MaxCursors     = 16384
 	maxCursorBytes = 16 << 20
 	// cursorBits keeps a cursor exact in clients that hold numbers as doubles.
 	cursorBits = 53
 )
 
-func newCursors() *cursors {
-	return &cursors{
-		max: maxCursors, left: maxCursorBytes,
+// NewCursors returns an empty set of cursors.
+func NewCursors() *Cursors {
+	return &Cursors{
+		max: MaxCursors, left: maxCursorBytes,
 		byID: make(map[uint64]*list.Element), order: list.New(),
 		draw: func() uint64 { return rand.Uint64()>>(64-cursorBits) | 1<<(cursorBits-1) },
 	}
 }
 
-// find is the key after which the scan goes on.
-func (c *cursors) find(id uint64) (after string, ok bool) {
+// Find returns the key after which the scan continues.
+func (c *Cursors) Find(id uint64) (after string, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.byID[id]
@@ -57,8 +57,8 @@ func (c *cursors) find(id uint64) (after string, ok bool) {
 	return e.Value.(cursor).after, true
 }
 
-// next keeps a place and returns its number. prev is the cursor that led here.
-func (c *cursors) next(prev uint64, after string) uint64 {
+// next returns a new cursor for a key. prev is the cursor that the client sent.
+func (c *Cursors) next(prev uint64, after string) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.byID[prev]; e != nil {
@@ -76,7 +76,7 @@ func (c *cursors) next(prev uint64, after string) uint64 {
 	return id
 }
 
-func (c *cursors) drop(e *list.Element) {
+func (c *Cursors) drop(e *list.Element) {
 	if e == nil {
 		return
 	}

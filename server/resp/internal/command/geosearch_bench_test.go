@@ -1,4 +1,4 @@
-package resp
+package command
 
 import (
 	"fmt"
@@ -13,7 +13,7 @@ import (
 // 200,000 places all over the world: what a search costs beside the protocol.
 func BenchmarkGeoSearch(b *testing.B) {
 	m := statemachine.New(statemachine.DefaultLimits())
-	m.OnSearch(findPlaces)
+	m.OnSearch(FindPlaces)
 	n := raft.Index(0)
 	apply := func(data []byte) {
 		n++

@@ -1,4 +1,4 @@
-package resp
+package command
 
 import (
 	"math"
@@ -10,27 +10,28 @@ import (
 func init() { register(fieldTTLCommands) }
 
 // fieldTTLCommands set and read the TTLs of hash fields.
-func fieldTTLCommands() []command {
+func fieldTTLCommands() []Spec {
 	const seconds, milliseconds = 1000, 1
-	row := func(name, summary string, op statemachine.Op, flag statemachine.Flags) command {
-		return command{name: name, arity: -5, flags: fWrite | fFast, keys: keyAt(1, kRW|kUpdate), group: "hash", since: "7.4.0", cost: "O(log n) for each field",
-			syntax: "key" + fieldsSyntax, summary: summary, parse: func(r *request) string {
-				r.cmd.Flags = flag
-				return r.fields(op, r.args[2:], "ERR Number of fields must be a positive integer")
+	row := func(name, summary string, op statemachine.Op, flag statemachine.Flags) Spec {
+		return Spec{Name: name, Arity: -5, Flags: Write | Fast, Keys: KeyAt(1, RW|Update), Group: "hash", Since: "7.4.0",
+			Cost: "O(log n) for each field", Syntax: "key" + fieldsSyntax, Summary: summary,
+			Parse: func(r *Request) string {
+				r.Cmd.Flags = flag
+				return r.fields(op, r.Args[2:], "ERR Number of fields must be a positive integer")
 			}}
 	}
-	set := func(name, unit, summary string, flag statemachine.Flags, scale int64) command {
+	set := func(name, unit, summary string, flag statemachine.Flags, scale int64) Spec {
 		c := row(name, summary, statemachine.OpHExpire, flag)
-		c.arity, c.flags, c.parse = -6, c.flags|fGrows, parseHExpire(flag, scale)
-		c.syntax = "key " + unit + " [NX | XX | GT | LT]" + fieldsSyntax
+		c.Arity, c.Flags, c.Parse = -6, c.Flags|DenyOOM, parseHExpire(flag, scale)
+		c.Syntax = "key " + unit + " [NX | XX | GT | LT]" + fieldsSyntax
 		return c
 	}
-	get := func(name, summary string, flag statemachine.Flags, scale int64) command {
+	get := func(name, summary string, flag statemachine.Flags, scale int64) Spec {
 		c := row(name, summary, statemachine.OpHTTL, flag)
-		c.flags, c.keys, c.tell = fRead|fFast, keyAt(1, kRO|kAccess), tellFieldTTLs(scale)
+		c.Flags, c.Keys, c.Reply = Read|Fast, KeyAt(1, RO|Access), replyFieldTTLs(scale)
 		return c
 	}
-	return []command{
+	return []Spec{
 		set("hexpire", "seconds", "Set the TTL of fields in seconds", statemachine.FlagIn, seconds),
 		set("hpexpire", "milliseconds", "Set the TTL of fields in milliseconds", statemachine.FlagIn, milliseconds),
 		set("hexpireat", "unix-time-seconds", "Set the expiry of fields as a Unix time", statemachine.FlagAt, seconds),
@@ -43,20 +44,20 @@ func fieldTTLCommands() []command {
 	}
 }
 
-func parseHExpire(flag statemachine.Flags, scale int64) func(*request) string {
-	return func(r *request) string {
-		n, ok := wire.ParseInt(r.args[2])
+func parseHExpire(flag statemachine.Flags, scale int64) Parser {
+	return func(r *Request) string {
+		n, ok := wire.ParseInt(r.Args[2])
 		switch {
 		case !ok:
-			return errInteger
+			return ErrInteger
 		case n < 0:
 			return "ERR invalid expire time, must be >= 0"
 		}
-		rest, condition := r.args[3:], expireCondition(r.args[3])
+		rest, condition := r.Args[3:], expireCondition(r.Args[3])
 		if condition != 0 {
 			rest = rest[1:]
 		}
-		r.cmd.Flags, r.cmd.Num = flag|condition, min(n, math.MaxInt64/scale)*scale // the state machine refuses a time that is too late
+		r.Cmd.Flags, r.Cmd.Num = flag|condition, min(n, math.MaxInt64/scale)*scale // the state machine refuses a time that is too late
 		return r.fields(statemachine.OpHExpire, rest, "ERR Parameter `numFields` should be greater than 0")
 	}
 }
@@ -64,22 +65,22 @@ func parseHExpire(flag statemachine.Flags, scale int64) func(*request) string {
 const fieldsSyntax = " FIELDS numfields field [field ...]"
 
 // fields parses fieldsSyntax from at least two arguments.
-func (r *request) fields(op statemachine.Op, args [][]byte, errCount string) string {
+func (r *Request) fields(op statemachine.Op, args [][]byte, errCount string) string {
 	switch n, ok := wire.ParseInt(args[1]); {
-	case !is(args[0], "fields"):
+	case !Is(args[0], "fields"):
 		return "ERR Mandatory argument FIELDS is missing or not at the right position"
 	case !ok || n < 1:
 		return errCount
 	case n != int64(len(args)-2):
 		return "ERR The `numfields` parameter must match the number of arguments"
 	}
-	r.cmd.Op, r.cmd.Args = op, append(append(r.cmd.Args, r.args[1]), args[2:]...)
-	return r.tooLong(r.args[1])
+	r.Cmd.Op, r.Cmd.Args = op, append(append(r.Cmd.Args, r.Args[1]), args[2:]...)
+	return r.CheckKey(r.Args[1])
 }
 
-// tellFieldTTLs writes milliseconds in units of scale, rounded up.
-func tellFieldTTLs(scale int64) func(*Server, *wire.Writer, statemachine.Result, *slot) {
-	return func(_ *Server, w *wire.Writer, res statemachine.Result, _ *slot) {
+// replyFieldTTLs writes milliseconds in units of scale, rounded up.
+func replyFieldTTLs(scale int64) Replier {
+	return func(_ *Env, w *wire.Writer, res statemachine.Result, _ uint64) {
 		w.Array(len(res.Array))
 		for _, e := range res.Array {
 			if e.Int > 0 {
