@@ -11,7 +11,7 @@ var nodeMutants = []mutant{
 		{"	if v == isReplaced {", "	if v != isApplied {"},
 	}, []string{"node TestJumpedWriteIsUnknown"}},
 	{"the loss of leadership ends writes as not applied", "outcomes: a ticket outlives the loss of leadership", "node/replica.go", []edit{
-		{"	if was.Leader != s.Leader || was.Term != s.Term {\n		r.ledSince", "	if was.Leader != s.Leader || was.Term != s.Term {\n		for r.tickets.q.len() > 0 {\n			k := r.tickets.q.pop()\n			r.refuse(&k.op, ErrLostLead)\n		}\n		r.ledSince"},
+		{"	if was.Leader != s.Leader || was.Term != s.Term {\n		r.noteLeadershipEnded", "	if was.Leader != s.Leader || was.Term != s.Term {\n		for r.tickets.q.len() > 0 {\n			k := r.tickets.q.pop()\n			r.refuse(&k.op, ErrLostLead)\n		}\n		r.noteLeadershipEnded"},
 	}, []string{"node TestShutdownWaitsForAChange"}},
 	{"a write that ran out of time did nothing", "outcomes: a deadline is unknown", "node/pump.go", []edit{
 		{"	r.tickets.expire(r.tick, func(o *op) { r.unknown(o, ErrTimeout) })", "	r.tickets.expire(r.tick, func(o *op) { r.refuse(o, ErrTimeout) })"},
