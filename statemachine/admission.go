@@ -38,7 +38,7 @@ func (m *Machine) beginAdmission() {
 // admit reports whether the memory limit lets a write run. It may evict keys.
 func (m *Machine) admit(c *Command) bool {
 	s, a, growth := m.st, &m.admission, c.Op.info().growth
-	if (s.journal.open || s.below != nil) && !m.admitUndo(c) {
+	if s.Revocable() && !m.admitUndo(c) {
 		return false
 	}
 	check := growth.check(c)
@@ -47,7 +47,7 @@ func (m *Machine) admit(c *Command) bool {
 	}
 	need, grows := growth.bytes(s, c), check == checkLimit
 	// Never inside a transaction or script, which must not see keys vanish.
-	if s.memory.Max.Policy != NoEviction && !s.journal.open && s.below == nil {
+	if s.memory.Max.Policy != NoEviction && !s.InTransaction() && s.below == nil {
 		m.evictFor(need)
 		a.start = s.used()
 	}
@@ -66,8 +66,8 @@ func (m *Machine) admit(c *Command) bool {
 }
 
 // allocate reports whether the running unit may grow by need bytes more. If not, the unit is aborted.
-func (m *Machine) allocate(need int64) bool {
-	s, a := m.st, &m.admission
+func (ex *executor) allocate(need int64) bool {
+	s, a := ex.st, &ex.admission
 	if !a.checked {
 		return true
 	}
@@ -76,8 +76,8 @@ func (m *Machine) allocate(need int64) bool {
 	// A small unit that frees more than it adds may run at any size: job queues are drained that way.
 	shrinks := after <= a.start && a.growth <= s.memory.Capacity/16
 	if max(after, a.start+a.growth) > s.memory.hardLimit() && !shrinks {
-		m.outOfMemory++
-		m.refused = OutOfMemory
+		ex.outOfMemory++
+		ex.refused = OutOfMemory
 		return false
 	}
 	return true

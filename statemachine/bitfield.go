@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // FieldOp is what a Field does.
@@ -68,8 +69,8 @@ func decodeField(b []byte) (f Field, ok bool) {
 const errField = "ERR malformed field of 'bitfield' command"
 
 // readField answers the fields of a value.
-func (m *Machine) readField(c *Command, it *item, dst []byte) []byte {
-	start, value := len(dst), it.content()
+func (ex *executor) readField(c *Command, it *item, dst []byte) []byte {
+	start, value := len(dst), it.Content()
 	dst = appendArray(dst, len(c.Args)-1)
 	for _, b := range c.Args[1:] {
 		f, ok := decodeField(b)
@@ -82,7 +83,7 @@ func (m *Machine) readField(c *Command, it *item, dst []byte) []byte {
 }
 
 // bitField reads and writes fields, one after the other, and answers an array.
-func (m *Machine) bitField(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) bitField(c *Command, _ *item, dst []byte) []byte {
 	key, size := c.Args[0], 0
 	for _, b := range c.Args[1:] {
 		f, ok := decodeField(b)
@@ -90,22 +91,22 @@ func (m *Machine) bitField(c *Command, _ *item, dst []byte) []byte {
 			return appendError(dst, errField)
 		}
 		if f.Op != FieldGet {
-			size = max(size, f.bytes().end)
+			size = max(size, f.bytes().End)
 		}
 	}
-	it := m.st.current(key)
+	it := ex.st.FindForWrite(key)
 	if size == 0 {
-		return m.readField(c, it, dst)
+		return ex.readField(c, it, dst)
 	}
-	if dst, bad := m.cannotGrow(it, key, size, dst); bad {
+	if dst, bad := ex.cannotGrow(it, key, size, dst); bad {
 		return dst
 	}
-	value := it.content()
-	if int64(size) > it.size() {
+	value := it.Content()
+	if int64(size) > it.Size() {
 		value = value.Patched(size, nil)
 	}
 	dst = appendArray(dst, len(c.Args)-1)
-	var changed []byteRange
+	var changed []store.ByteRange
 	for _, b := range c.Args[1:] {
 		f, _ := decodeField(b)
 		old := f.get(value)
@@ -130,21 +131,21 @@ func (m *Machine) bitField(c *Command, _ *item, dst []byte) []byte {
 		dst = appendInt(dst, answer)
 	}
 	// Redis makes the value longer even if every field then failed.
-	if len(changed) > 0 || value.Bytes() > it.size() {
-		m.st.overwrite(it, key, value, "setbit", changed...)
+	if len(changed) > 0 || value.Bytes() > it.Size() {
+		ex.st.Overwrite(it, key, value, "setbit", changed...)
 	}
 	return dst
 }
 
 // bytes returns the bytes that hold the field.
-func (f Field) bytes() byteRange {
-	return byteRange{int(f.Offset >> 3), int((f.Offset + int64(f.Bits) + 7) >> 3)}
+func (f Field) bytes() store.ByteRange {
+	return store.ByteRange{int(f.Offset >> 3), int((f.Offset + int64(f.Bits) + 7) >> 3)}
 }
 
 // get reads the field; behind the end of the value all bits are 0.
 func (f Field) get(value collection.Content) int64 {
 	r := f.bytes()
-	window, v := value.Slice(r.from, r.end), uint64(0)
+	window, v := value.Slice(r.From, r.End), uint64(0)
 	for i := range int64(f.Bits) {
 		v = v<<1 | uint64(bitAt(window, f.Offset&7+i))
 	}
@@ -166,7 +167,7 @@ func bitAt(value []byte, offset int64) int64 {
 func (f Field) put(value collection.Content, v int64) collection.Content {
 	var window [9]byte
 	r := f.bytes()
-	copy(window[:], value.Slice(r.from, r.end))
+	copy(window[:], value.Slice(r.From, r.End))
 	for i := range int64(f.Bits) {
 		at := f.Offset&7 + i
 		mask := byte(1) << (7 - at&7)
@@ -175,7 +176,7 @@ func (f Field) put(value collection.Content, v int64) collection.Content {
 			window[at>>3] |= mask
 		}
 	}
-	return value.Patched(r.from, window[:r.end-r.from])
+	return value.Patched(r.From, window[:r.End-r.From])
 }
 
 // fit adds and makes the sum fit into the field as Overflow says. over tells that
@@ -224,4 +225,13 @@ func (f Field) fit(v, add int64) (sum int64, over bool) {
 		sum = int64(uint64(sum) & top)
 	}
 	return sum, over
+}
+
+func bitFieldGrowth(s *state, c *Command) (n int64) {
+	for _, b := range c.Args[1:] {
+		if f, ok := decodeField(b); ok && f.Op != FieldGet {
+			n = max(n, extension(s, c.Args[0], f.Offset/8))
+		}
+	}
+	return n
 }

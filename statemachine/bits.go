@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // Bits are counted from the most significant one of the first byte, as in Redis.
@@ -18,40 +19,40 @@ const maxBit = codec.MaxValueBytes * 8
 func init() {
 	register([]operation{
 		{op: OpSetBit, name: "setbit", level: 1, class: classWrite, flags: FlagOne, least: 1, most: 1, strings: firstKey,
-			edits: firstKey, growth: adds(bitGrowth), undo: undoArguments, run: (*Machine).setBit},
+			edits: firstKey, growth: adds(bitGrowth), undo: undoArguments, run: (*executor).setBit},
 		{op: OpBitOp, name: "bitop", level: 1, class: classWrite, least: 2, most: unbounded, strings: sourceKeys,
-			edits: noKeys, growth: adds(longestSource), undo: undoKey, run: (*Machine).bitOp},
+			edits: noKeys, growth: adds(longestSource), undo: undoKey, run: (*executor).bitOp},
 		{op: OpBitField, name: "bitfield", level: 1, class: classWrite, least: 1, most: unbounded, strings: firstKey,
-			edits: firstKey, growth: adds(bitFieldGrowth), undo: undoArguments, run: (*Machine).bitField},
-		{op: OpGetBit, name: "getbit", level: 1, class: classRead, least: 1, most: 1, key: stringKey, run: (*Machine).getBit},
-		{op: OpBitCount, name: "bitcount", level: 1, class: classRead, flags: FlagFrom | FlagBits, least: 1, most: 1, key: stringKey, run: (*Machine).bitCount},
-		{op: OpBitPos, name: "bitpos", level: 1, class: classRead, flags: FlagOne | FlagFrom | FlagTo | FlagBits, least: 1, most: 1, key: stringKey, run: (*Machine).bitPos},
-		{op: OpReadField, name: "bitfield_ro", level: 1, class: classRead, least: 1, most: unbounded, key: stringKey, run: (*Machine).readField},
+			edits: firstKey, growth: adds(bitFieldGrowth), undo: undoArguments, run: (*executor).bitField},
+		{op: OpGetBit, name: "getbit", level: 1, class: classRead, least: 1, most: 1, key: stringKey, run: (*executor).getBit},
+		{op: OpBitCount, name: "bitcount", level: 1, class: classRead, flags: FlagFrom | FlagBits, least: 1, most: 1, key: stringKey, run: (*executor).bitCount},
+		{op: OpBitPos, name: "bitpos", level: 1, class: classRead, flags: FlagOne | FlagFrom | FlagTo | FlagBits, least: 1, most: 1, key: stringKey, run: (*executor).bitPos},
+		{op: OpReadField, name: "bitfield_ro", level: 1, class: classRead, least: 1, most: unbounded, key: stringKey, run: (*executor).readField},
 	})
 }
 
-func (m *Machine) getBit(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) getBit(c *Command, it *item, dst []byte) []byte {
 	if c.Num < 0 || c.Num >= maxBit {
 		return appendInt(dst, 0)
 	}
-	return appendInt(dst, Field{Bits: 1, Offset: c.Num}.get(it.content()))
+	return appendInt(dst, Field{Bits: 1, Offset: c.Num}.get(it.Content()))
 }
 
 // setBit sets a bit and answers what it was.
-func (m *Machine) setBit(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) setBit(c *Command, _ *item, dst []byte) []byte {
 	if c.Num < 0 || c.Num >= maxBit {
 		return appendError(dst, "ERR bit offset is not an integer or out of range")
 	}
-	it := m.st.current(c.Args[0])
+	it := ex.st.FindForWrite(c.Args[0])
 	f := Field{Bits: 1, Offset: c.Num}
-	if dst, bad := m.cannotGrow(it, c.Args[0], f.bytes().end, dst); bad {
+	if dst, bad := ex.cannotGrow(it, c.Args[0], f.bytes().End, dst); bad {
 		return dst
 	}
-	was, bit := f.get(it.content()), int64(0)
+	was, bit := f.get(it.Content()), int64(0)
 	if c.Flags&FlagOne != 0 {
 		bit = 1
 	}
-	m.st.overwrite(it, c.Args[0], f.put(it.content(), bit), "setbit", f.bytes())
+	ex.st.Overwrite(it, c.Args[0], f.put(it.Content(), bit), "setbit", f.bytes())
 	return appendInt(dst, was)
 }
 
@@ -71,16 +72,16 @@ func bitSpan(c *Command, n int64, to bool) (from, end int64) {
 	return 8 * from, 8 * end
 }
 
-func (m *Machine) bitCount(c *Command, it *item, dst []byte) []byte {
-	from, end := bitSpan(c, it.size(), c.Flags&FlagFrom != 0)
+func (ex *executor) bitCount(c *Command, it *item, dst []byte) []byte {
+	from, end := bitSpan(c, it.Size(), c.Flags&FlagFrom != 0)
 	if from >= end || c.Num < 0 && int64(c.Seq) < 0 && c.Num > int64(c.Seq) { // as GETRANGE, and unlike BITPOS
 		return appendInt(dst, 0)
 	}
-	value, n := it.content(), int64(0)
+	value, n := it.Content(), int64(0)
 	for _, piece := range value.Pieces(int(from>>3), int((end+7)>>3)) {
 		n += countOnes(piece)
 	}
-	m.st.charge((end - from) / 8)
+	ex.st.Charge((end - from) / 8)
 	// The bits of the first and the last byte that are outside.
 	for _, f := range []Field{{Offset: from &^ 7, Bits: uint8(from & 7)}, {Offset: end, Bits: uint8(-end & 7)}} {
 		n -= int64(bits.OnesCount8(uint8(f.get(value))))
@@ -100,14 +101,14 @@ func countOnes(b []byte) (n int64) {
 
 // bitPos answers the offset of the first bit that is as asked for, or -1. A missing key, and a
 // value if no end was given, go on with zeros.
-func (m *Machine) bitPos(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) bitPos(c *Command, it *item, dst []byte) []byte {
 	one := c.Flags&FlagOne != 0
-	from, end := bitSpan(c, it.size(), c.Flags&FlagTo != 0)
+	from, end := bitSpan(c, it.Size(), c.Flags&FlagTo != 0)
 	if from >= end && it != nil {
 		return appendInt(dst, -1)
 	}
-	pos := firstBit(it.content(), from, end, one)
-	m.st.charge((pos - from) / 8)
+	pos := firstBit(it.Content(), from, end, one)
+	ex.st.Charge((pos - from) / 8)
 	if pos == end && (one || it != nil && c.Flags&FlagTo != 0) {
 		pos = -1
 	}
@@ -150,8 +151,8 @@ const (
 
 // bitOp stores a combination of values; shorter ones go on with zeros. An empty
 // result removes the destination.
-func (m *Machine) bitOp(c *Command, _ *item, dst []byte) []byte {
-	s, key := m.st, c.Args[0]
+func (ex *executor) bitOp(c *Command, _ *item, dst []byte) []byte {
+	s, key := ex.st, c.Args[0]
 	if c.Num < BitAnd || c.Num > BitNot {
 		return appendError(dst, errSyntax)
 	}
@@ -162,22 +163,22 @@ func (m *Machine) bitOp(c *Command, _ *item, dst []byte) []byte {
 	size := 0
 	for _, k := range c.Args[1:] {
 		var v collection.Content
-		if it, live := s.find(k); live {
-			v = it.content()
+		if it, live := s.Find(k); live {
+			v = it.Content()
 		}
 		sources = append(sources, v)
 		size = max(size, int(v.Bytes()))
-		s.charge(v.Bytes())
+		s.Charge(v.Bytes())
 	}
-	it := s.current(key)
+	it := s.FindForWrite(key)
 	if size == 0 {
 		if it != nil {
-			s.remove(it, "del", ofAny)
+			s.Remove(it, "del", store.OfAny)
 		}
 		return appendInt(dst, 0)
 	}
 	if it == nil {
-		if dst, bad := m.tooLarge(key, 0, dst); bad {
+		if dst, bad := ex.tooLarge(key, 0, dst); bad {
 			return dst
 		}
 	}
@@ -194,7 +195,7 @@ func (m *Machine) bitOp(c *Command, _ *item, dst []byte) []byte {
 			clear(out[v.Bytes():])
 		}
 	}
-	s.store(it, key, out, 0, "set")
+	s.SetString(it, key, out, 0, "set")
 	return appendInt(dst, int64(size))
 }
 

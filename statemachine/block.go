@@ -9,8 +9,8 @@ const maxBlockReply = 64 << 20
 func init() {
 	register([]operation{
 		{op: OpBlock, name: "exec", level: 1, class: classWrite, most: unbounded, block: true,
-			edits: noKeys, growth: transactionGrowth, undo: undoKey, run: (*Machine).block},
-		{op: OpReadBlock, name: "exec", level: 1, class: classRead, most: unbounded, block: true, run: (*Machine).block},
+			edits: noKeys, growth: transactionGrowth, undo: undoKey, control: (*Machine).block},
+		{op: OpReadBlock, name: "exec", level: 1, class: classRead, most: unbounded, block: true, control: (*Machine).block},
 	})
 }
 
@@ -79,18 +79,15 @@ func (m *Machine) transaction(commands [][]byte, dst []byte) []byte {
 	dst = appendArray(dst, len(commands))
 	first, steps := len(dst), m.steps
 	s.begin()
-	s.bufferChanges()
 	dst = m.runUntilRefused(commands[:n], dst)
-	if s.deferred = nil; m.refused != "" {
+	if m.refused != "" {
 		s.rollback()
 		return appendError(dst[:start], "EXECABORT Transaction discarded because of: "+m.refused)
 	}
-	if s.journal.dropped {
+	if s.held.dropped {
 		// The transaction is now known to succeed. A second run needs no undo, reports its
 		// changes as they happen, and carries out the removals that the first one deferred.
-		s.rollback()
-		s.begin()
-		s.journal.certain = true
+		s.restart()
 		admitted, counter := m.admission, m.onLookup
 		m.admission, m.steps, m.onLookup = admission{}, steps, nil
 		dst = m.runAll(commands[:n], dst[:first])

@@ -50,31 +50,25 @@ func (s *state) budget() budgets {
 
 // goThrough counts elements that a command sorts, searches or combines. If the request would exceed
 // its budget, it counts none and returns the refusal.
-func (m *Machine) goThrough(elements int64) (fault string) {
-	switch most := m.st.budget().elements; {
-	case elements <= most-m.steps:
-		m.steps += elements
+func (ex *executor) goThrough(elements int64) (fault string) {
+	switch most := ex.st.budget().elements; {
+	case elements <= most-ex.steps:
+		ex.steps += elements
 		return ""
-	case m.st.level < budgetLevel: // sessions keep results, so the text is part of the state
-		return m.refusal("ERR this goes through more than %d elements; ask for fewer at once", most)
+	case ex.st.level < budgetLevel: // sessions keep results, so the text is part of the state
+		return ex.refusal("ERR this goes through more than %d elements; ask for fewer at once", most)
 	default:
-		return m.refusal("ERR this goes through more than %d elements (request-elements); ask for fewer at once", most)
+		return ex.refusal("ERR this goes through more than %d elements (request-elements); ask for fewer at once", most)
 	}
 }
 
 // goThroughRemoved is goThrough for elements that are removed, which are free from budgetLevel on.
-func (m *Machine) goThroughRemoved(elements int64) (fault string) {
-	if m.st.level >= budgetLevel {
+func (ex *executor) goThroughRemoved(elements int64) (fault string) {
+	if ex.st.level >= budgetLevel {
 		return ""
 	}
-	return m.goThrough(elements)
+	return ex.goThrough(elements)
 }
-
-// visitCost is what looking at a key or list element is charged, in bytes.
-const visitCost = 32
-
-// charge counts bytes that a command processed apart from its arguments and its reply, toward script-bytes.
-func (s *state) charge(bytes int64) { s.work += bytes }
 
 func (b budgets) sum() codec.Sum {
 	if b == (budgets{}) {

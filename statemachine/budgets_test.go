@@ -100,7 +100,8 @@ func TestRemovingIsNeverRefusedForItsSize(t *testing.T) {
 	for _, c := range []Command{cmd(OpSPop, "sa").with(29), cmd(OpZPop, "za").with(29), sortOf(cmd(OpZRemRange, "za").with(1))} {
 		for _, at := range []uint32{budgetLevel - 1, budgetLevel} {
 			r := stepped(t)
-			r.m.st.level, r.m.st.budgets.elements = at, 10
+			r.m.st.setLevel(at)
+			r.m.st.budgets.elements = 10
 			if got := r.do(c); (got == "-ERR this goes through more than 10 elements; ask for fewer at once") != (at < budgetLevel) || at == budgetLevel && got[0] == '-' {
 				t.Errorf("%v at level %d: %s", c.Op, at, got)
 			}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 	"github.com/raftkv/raftkv/statemachine/internal/stream"
 )
 
@@ -72,33 +73,33 @@ func groupOf(c *Command, it *item) (g stream.Group, there bool) {
 	if it == nil {
 		return g, false
 	}
-	return it.stream().Group(c.Args[1])
+	return it.Stream().Group(c.Args[1])
 }
 
 // xclaim reads idle time, ids and options of XCLAIM: Redis looks at the key before them.
-func (m *Machine) xclaim(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) xclaim(c *Command, it *item, dst []byte) []byte {
 	g, there := groupOf(c, it)
 	if !there {
 		return appendNoKey(dst, c.Args[0], c.Args[1])
 	}
-	now := m.st.nowMillis()
-	ids, x, fault := m.st.parseClaim(c.Args[3:], now)
+	now := ex.st.NowMillis()
+	ids, x, fault := ex.st.parseClaim(c.Args[3:], now)
 	if fault != "" {
 		return appendError(dst, fault)
 	}
-	if dst, bad := m.elementTooLarge(it, nil, c.Args[2:3], dst); bad {
+	if dst, bad := ex.elementTooLarge(it, nil, c.Args[2:3], dst); bad {
 		return dst
 	}
-	changes, entries := g.Last.Less(x.last), it.stream().Finder()
+	changes, entries := g.Last.Less(x.last), it.Stream().Finder()
 	for i := 0; i < len(ids) && !changes; i++ {
-		_, _, v := claimVerdict(it.stream(), entries, &g, &x, ids[i], now)
+		_, _, v := claimVerdict(it.Stream(), entries, &g, &x, ids[i], now)
 		changes = v != leaveIt
 	}
 	if !changes {
 		return appendArray(dst, 0)
 	}
-	p, joined := m.newPage(0), false
-	m.editGroups(it, c.Args[0], "", func(s *stream.Stream) {
+	p, joined := ex.newPage(0), false
+	ex.editGroups(it, c.Args[0], "", func(s *stream.Stream) {
 		if g.Last.Less(x.last) {
 			g.Last = x.last
 			s.SetGroup(g)
@@ -118,7 +119,7 @@ func (m *Machine) xclaim(c *Command, it *item, dst []byte) []byte {
 		}
 	})
 	if joined {
-		m.st.noted(it, "xgroup-createconsumer", ofStreams)
+		ex.st.noted(it, "xgroup-createconsumer", store.OfStreams)
 	}
 	return p.append(dst)
 }
@@ -183,7 +184,7 @@ func (s *state) parseClaim(args [][]byte, now int64) (ids []stream.ID, x claim, 
 }
 
 // xautoClaim answers where to go on, what was claimed, and the ids that were pending and are removed.
-func (m *Machine) xautoClaim(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) xautoClaim(c *Command, it *item, dst []byte) []byte {
 	from, ok := stream.ParseID(c.Args[3], 0)
 	if !ok {
 		return appendError(dst, errStreamID)
@@ -192,14 +193,14 @@ func (m *Machine) xautoClaim(c *Command, it *item, dst []byte) []byte {
 	if !there {
 		return appendNoKey(dst, c.Args[0], c.Args[1])
 	}
-	if dst, bad := m.elementTooLarge(it, nil, c.Args[2:3], dst); bad {
+	if dst, bad := ex.elementTooLarge(it, nil, c.Args[2:3], dst); bad {
 		return dst
 	}
-	now, s := m.st.nowMillis(), it.stream()
+	now, s := ex.st.NowMillis(), it.Stream()
 	x := claim{idle: c.Num, at: now, times: -1, ids: c.Flags&FlagJustID != 0}
 	var next stream.ID
 	var taken []stream.Delivery
-	p, gone := m.newPage(0), m.newPage(0)
+	p, gone := ex.newPage(0), ex.newPage(0)
 	var lost []stream.ID
 	entries := s.Finder()
 	p.fill(func() {
@@ -234,7 +235,7 @@ func (m *Machine) xautoClaim(c *Command, it *item, dst []byte) []byte {
 		if _, there := s.Consumer(&g, c.Args[2]); !there && len(taken) > 0 {
 			event = "xgroup-createconsumer"
 		}
-		m.editGroups(it, c.Args[0], event, func(s *stream.Stream) {
+		ex.editGroups(it, c.Args[0], event, func(s *stream.Stream) {
 			for _, id := range lost {
 				s.Ack(&g, id)
 			}
@@ -252,7 +253,7 @@ func (m *Machine) xautoClaim(c *Command, it *item, dst []byte) []byte {
 }
 
 // xpending answers how much is pending, from where to where, and for whom.
-func (m *Machine) xpending(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) xpending(c *Command, it *item, dst []byte) []byte {
 	g, there := groupOf(c, it)
 	if !there {
 		return appendNoKey(dst, c.Args[0], c.Args[1])
@@ -261,7 +262,7 @@ func (m *Machine) xpending(c *Command, it *item, dst []byte) []byte {
 	if g.Pending == 0 {
 		return appendNil(appendNil(appendNil(dst)))
 	}
-	s := it.stream()
+	s := it.Stream()
 	s.Deliveries(&g, stream.MinID, func(d stream.Delivery) bool {
 		dst = appendID(dst, d.ID)
 		return false
@@ -281,13 +282,13 @@ func (m *Machine) xpending(c *Command, it *item, dst []byte) []byte {
 }
 
 // clock is the time that a read was asked at, in milliseconds: that of the log stands still while nobody writes.
-func (m *Machine) clock(now []byte) int64 {
+func (ex *executor) clock(now []byte) int64 {
 	n, _ := codec.ParseInteger(now)
-	return max(m.st.toLog(n), m.st.nowMillis())
+	return max(ex.st.toLog(n), ex.st.NowMillis())
 }
 
 // xdeliveries answers what is pending between two ids: each with consumer, idle time and number of deliveries.
-func (m *Machine) xdeliveries(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) xdeliveries(c *Command, it *item, dst []byte) []byte {
 	from, ok := stream.ParseID(c.Args[2], 0)
 	to, fine := stream.ParseID(c.Args[3], 0)
 	if !ok || !fine {
@@ -297,8 +298,8 @@ func (m *Machine) xdeliveries(c *Command, it *item, dst []byte) []byte {
 	if !there {
 		return appendNoKey(dst, c.Args[0], c.Args[1])
 	}
-	s, now := it.stream(), m.clock(c.Args[4])
-	p := m.newPage(c.Num)
+	s, now := it.Stream(), ex.clock(c.Args[4])
+	p := ex.newPage(c.Num)
 	show := func(d stream.Delivery) bool {
 		idle := now - d.At
 		if to.Less(d.ID) || c.Num <= 0 {
@@ -324,7 +325,7 @@ func (m *Machine) xdeliveries(c *Command, it *item, dst []byte) []byte {
 		p.fill(func() { s.DeliveriesTo(&x, from, show) })
 	}
 	if p.full {
-		return m.refuse(dst, "ERR what is pending there is more than %d bytes; use a smaller count", m.maxReply())
+		return ex.refuse(dst, "ERR what is pending there is more than %d bytes; use a smaller count", ex.maxReply())
 	}
 	return p.append(dst)
 }

@@ -23,7 +23,7 @@ const (
 
 func init() {
 	register([]operation{
-		{op: OpClock, name: "clock", level: clockLevel, class: classPlain, run: (*Machine).setOffset},
+		{op: OpClock, name: "clock", level: clockLevel, class: classPlain, control: (*Machine).setOffset},
 	})
 }
 
@@ -37,7 +37,7 @@ func (m *Machine) ClockOffset() raft.Time { return raft.Time(m.st.offset * milli
 
 // Wall returns the cluster time at Applied, in nanoseconds since the Unix epoch. Unlike Now, it can step back.
 func (m *Machine) Wall() raft.Time {
-	return raft.Time(shift(int64(m.st.now), int64(m.ClockOffset())))
+	return raft.Time(shift(int64(m.st.Now), int64(m.ClockOffset())))
 }
 
 // Wall returns the cluster time that the scripts see.
@@ -69,7 +69,7 @@ func (s *state) toLog(unixMillis int64) int64 { return shift(unixMillis, -s.offs
 func (s *state) toWall(logMillis int64) int64 { return shift(logMillis, s.offset) }
 
 // wallMillis returns cluster time in Unix milliseconds.
-func (s *state) wallMillis() int64 { return s.toWall(s.nowMillis()) }
+func (s *state) wallMillis() int64 { return s.toWall(s.NowMillis()) }
 
 // shift adds by to a time without overflow. Times up to 0 mean "none" or "invalid": they
 // are left alone, and no other time becomes one.

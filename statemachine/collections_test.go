@@ -154,13 +154,13 @@ func TestCollections(t *testing.T) {
 		}
 		n := 0
 		for _, key := range slices.Sorted(maps.Keys(keys)) {
-			if it, live := a.st.find([]byte(key)); !live || it.kind() != keys[key].kind {
+			if it, live := a.st.Find([]byte(key)); !live || it.Kind() != keys[key].kind {
 				t.Fatalf("key %q is missing, or no %v", key, keys[key].kind)
 			}
 			n++
 		}
-		if a.st.size() != n {
-			t.Fatalf("%d keys, want %d", a.st.size(), n)
+		if a.st.Count() != n {
+			t.Fatalf("%d keys, want %d", a.st.Count(), n)
 		}
 	})
 }
@@ -178,14 +178,14 @@ func script(t *rapid.T, g *generator, c Command, a, b *Machine) (got string) {
 		}
 		return got
 	}
-	saw := v.m.st.size()
+	saw := v.m.st.Count()
 	e := g.next(a, entry)
 	e.Time = v.Time()
 	if x, y := answer(t, a.Apply(e, nil)), answer(t, b.Apply(e, nil)); x != `""` || y != x {
 		t.Fatalf("%v %q: the effects of a script answered %s and %s", c.Op, c.Args, x, y)
 	}
-	if saw != a.st.size() {
-		t.Fatalf("%v %q: the script saw %d keys, then there are %d", c.Op, c.Args, saw, a.st.size())
+	if saw != a.st.Count() {
+		t.Fatalf("%v %q: the script saw %d keys, then there are %d", c.Op, c.Args, saw, a.st.Count())
 	}
 	return got
 }

@@ -145,11 +145,11 @@ func TestCapsChangeNothing(t *testing.T) {
 	} {
 		r := newRigWith(t, tinyLimits())
 		r.do(cmd(OpSet, "k", "old"))
-		sum := r.m.st.running
+		sum := r.m.st.Digest()
 		if got := r.do(tc.c); got != tc.want {
 			t.Errorf("%v %.20q: got %s", tc.c.Op, tc.c.Args, got)
 		}
-		if r.m.st.running != sum || r.query(cmd(OpDBSize)) != "1" {
+		if r.m.st.Digest() != sum || r.query(cmd(OpDBSize)) != "1" {
 			t.Errorf("%v %.20q: something changed", tc.c.Op, tc.c.Args)
 		}
 	}
@@ -313,11 +313,11 @@ func TestMalformedCommandAnswersAnError(t *testing.T) {
 		if err := Check(data); err == nil {
 			t.Errorf("%x: may be proposed", data)
 		}
-		sum := r.m.st.running
+		sum := r.m.st.Digest()
 		if got := r.raw(data); !strings.HasPrefix(got, "-ERR ") || r.m.Err() != nil {
 			t.Errorf("%x: %s, %v", data, got, r.m.Err())
 		}
-		if r.m.st.running != sum || r.m.Applied().Index != 1 || r.m.Now() != r.now {
+		if r.m.st.Digest() != sum || r.m.Applied().Index != 1 || r.m.Now() != r.now {
 			t.Errorf("%x: changed more than index and time", data)
 		}
 	}

@@ -119,12 +119,12 @@ func TestCopyAndAppendKeepApart(t *testing.T) {
 	r := newRig(t)
 	r.do(cmd(OpSet, "a", "0123456789"))
 	r.do(cmd(OpAppend, "a", "x")) // room behind it
-	if it := r.m.st.keys.get([]byte("a")); it.keyLen&valueRoom == 0 || roomFor(int(it.valueLen)) == int(it.valueLen) {
-		t.Fatal("no room: the test says nothing")
-	}
+	first := &r.m.st.Get([]byte("a")).Value()[0]
 	r.do(cmd(OpCopy, "a", "b"))
 	r.do(cmd(OpAppend, "b", "B"))
-	r.do(cmd(OpAppend, "a", "A"))
+	if r.do(cmd(OpAppend, "a", "A")); first != &r.m.st.Get([]byte("a")).Value()[0] {
+		t.Fatal("no room: the test says nothing")
+	}
 	r.do(cmd(OpSetRange, "b", "!").with(0))
 	r.m.st.check(t)
 	if got := r.query(cmd(OpMGet, "a", "b")); got != `["0123456789xA" "!123456789xB"]` {

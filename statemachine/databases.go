@@ -3,14 +3,12 @@ package statemachine
 import (
 	"cmp"
 	"encoding/binary"
-	"slices"
 
-	"github.com/raftkv/raftkv/statemachine/internal/codec"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
-// Each numbered database is a keyspace. Handlers work on the selected one, which state embeds:
+// Each numbered database is a keyspace. Handlers work on the selected one, which the store embeds:
 // dispatch selects Command.DB, and between commands database 0 is selected.
-// A keyspace is created on first use, even by a read, so an empty one must not affect hash or snapshot.
 
 // DB is the number of a database.
 type DB uint16
@@ -46,10 +44,10 @@ const (
 func init() {
 	register([]operation{
 		{op: OpMove, name: "move", level: DatabaseLevel, class: classWrite, least: 1, most: 1,
-			edits: noKeys, growth: addsNothing, undo: undoRename, run: (*Machine).moveKey},
+			edits: noKeys, growth: addsNothing, undo: undoRename, run: (*executor).moveKey},
 		{op: OpSwapDB, name: "swapdb", level: DatabaseLevel, class: classWrite, frees: true,
-			edits: noKeys, growth: addsNothing, undo: undoRename, run: (*Machine).swapDB},
-		{op: OpDatabases, name: "info", level: DatabaseLevel, class: classRead, run: (*Machine).listDatabases},
+			edits: noKeys, growth: addsNothing, undo: undoRename, run: (*executor).swapDB},
+		{op: OpDatabases, name: "info", level: DatabaseLevel, class: classRead, run: (*executor).listDatabases},
 	})
 }
 
@@ -86,150 +84,80 @@ func (c Command) In(db DB) Command {
 	return c
 }
 
-// database returns the keyspace with a number.
-func (s *state) database(db DB) *keyspace {
-	if int(db) < len(s.databases) && s.databases[db].number == db {
-		return s.databases[db]
-	}
-	at, found := slices.BinarySearchFunc(s.databases, db, func(ks *keyspace, db DB) int { return cmp.Compare(ks.number, db) })
-	if found {
-		return s.databases[at]
-	}
-	var ks *keyspace
-	if s.below != nil {
-		ks = s.below.database(db).overlay()
-	} else {
-		ks = newKeyspace()
-	}
-	ks.number = db
-	s.databases = slices.Insert(s.databases, at, ks)
-	return ks
-}
+func (s *state) selected() DB { return DB(s.Number()) }
+
+func (s *state) database(db DB) *store.Keyspace { return s.Database(uint16(db)) }
 
 // use selects a database and returns the one selected before, so that "defer s.use(s.use(db))" restores it.
-func (s *state) use(db DB) (previous DB) {
-	if previous = s.number; previous != db {
-		s.keyspace = s.database(db)
-	}
-	return previous
-}
+func (s *state) use(db DB) (previous DB) { return DB(s.Use(uint16(db))) }
 
-// eachDatabase calls f with each database selected, in ascending order.
-func (s *state) eachDatabase(f func()) {
-	if s.below != nil {
-		for _, ks := range s.below.databases {
-			s.database(ks.number)
-		}
-	}
-	defer s.use(s.number)
-	for _, s.keyspace = range s.databases {
-		f()
-	}
-}
-
-// nextExpiry returns the first key in (deadline, database, key) order, or nil.
-func (s *state) nextExpiry() (first *item, db DB) {
-	for _, ks := range s.databases {
-		if it, ok := ks.timers.Min(); ok && (first == nil || it.deadline < first.deadline) {
-			first, db = it, ks.number
-		}
-	}
-	return first, db
-}
-
-// version returns the version that clients see. One entry can give a key the same stored version in
-// two databases, so without the swap index WATCH and SETV would miss a SWAPDB.
-func (ks *keyspace) version(it *item) uint64 { return max(it.version, ks.swapped) }
-
-// digest returns the database's part of the state hash. Database 0 hashes as before level 5 until it is swapped.
-func (ks *keyspace) digest() codec.Sum {
-	plain, bound := codec.Sum{}, ks.running
-	if ks.number == 0 {
-		plain, bound = bound, plain
-	}
-	if bound != (codec.Sum{}) || ks.swapped != 0 {
-		plain.Add(codec.Element([8]uint64{codec.TagDatabase, uint64(ks.number), ks.swapped, bound.Hi, bound.Lo}))
-	}
-	return plain
-}
-
-func (m *Machine) moveKey(c *Command, _ *item, dst []byte) []byte {
-	s, key := m.st, c.Args[0]
-	from, to := s.number, DB(c.Num)
+func (ex *executor) moveKey(c *Command, _ *item, dst []byte) []byte {
+	s, key := ex.st, c.Args[0]
+	from, to := s.selected(), DB(c.Num)
 	switch {
 	case uint64(c.Num) >= MaxDatabases:
 		return appendError(dst, errDBIndex)
 	case from == to:
 		return appendError(dst, errSameObject)
 	}
-	it := s.current(key)
+	it := s.FindForWrite(key)
 	defer s.use(s.use(to))
-	if it == nil || s.current(key) != nil {
+	if it == nil || s.FindForWrite(key) != nil {
 		return appendInt(dst, 0)
 	}
 	s.use(from)
-	it.settle() // the moved item gets another version
-	moved, deadline := it.content(), it.deadline
-	s.remove(it, "move_from", ofAny)
+	it.Settle() // the moved item gets another version
+	moved, deadline := it.Content(), it.Deadline()
+	s.Remove(it, "move_from", store.OfAny)
 	s.use(to)
-	s.put(nil, key, moved, deadline, "move_to", ofAny)
+	s.Put(nil, key, moved, deadline, "move_to", store.OfAny)
 	return appendInt(dst, 1)
 }
 
 // swapDB exchanges the numbers of two keyspaces. Connections and blocked commands stay with their numbers.
-func (m *Machine) swapDB(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) swapDB(c *Command, _ *item, dst []byte) []byte {
 	if uint64(c.Num) >= MaxDatabases || c.Seq >= MaxDatabases {
 		return appendError(dst, errDBIndex)
 	}
-	s := m.st
-	a, b := s.database(DB(c.Num)), s.database(DB(c.Seq))
+	s := ex.st
+	a, b := DB(c.Num), DB(c.Seq)
 	if a == b {
 		return appendOK(dst)
 	}
-	defer s.use(s.number)
-	s.swap(a, b)
-	if s.journal.open {
-		s.onUndo(func() { s.swap(a, b) })
-	}
-	for _, s.keyspace = range []*keyspace{b, a} {
-		save(s, &s.swapped)
-		s.swapped = uint64(s.applied.Index)
+	s.Swap(uint16(a), uint16(b))
+	defer s.use(s.selected())
+	for _, db := range []DB{a, b} {
+		s.use(db)
 		s.flushed()
 		if s.observe != nil {
-			s.observe(Change{Kind: ChangeSwap, DB: s.number, Index: s.applied.Index, Time: s.now})
+			s.observe(Change{Kind: ChangeSwap, DB: s.selected(), Index: s.Applied.Index, Time: s.Now})
 		}
 	}
 	return appendOK(dst)
-}
-
-func (s *state) swap(a, b *keyspace) {
-	i, j := slices.Index(s.databases, a), slices.Index(s.databases, b)
-	s.databases[i], s.databases[j] = b, a
-	a.number, b.number = b.number, a.number
 }
 
 // ttlSamples is how many evenly spaced TTLs estimate the mean.
 const ttlSamples = 16
 
 // listDatabases answers OpDatabases. A script sees the committed counts, without its own writes.
-func (m *Machine) listDatabases(_ *Command, _ *item, dst []byte) []byte {
-	now := m.st.nowMillis()
+func (ex *executor) listDatabases(_ *Command, _ *item, dst []byte) []byte {
+	now := ex.st.NowMillis()
 	var rows []byte
 	count := 0
-	for _, ks := range cmp.Or(m.st.below, m.st).databases {
-		due := ks.dueCount(now)
-		keys, timed := ks.tree.Len()-due, ks.timers.Len()-due
+	for _, ks := range cmp.Or(ex.st.below, ex.st).Databases() {
+		due := ks.DueCount(now)
+		keys, timed := ks.Keys().Len()-due, ks.Timed().Len()-due
 		if keys == 0 {
 			continue
 		}
 		mean, samples := int64(0), min(timed, ttlSamples)
 		for i := range samples {
-			it, _ := ks.timers.GetAt(due + int(int64(2*i+1)*int64(timed)/int64(2*samples)))
-			mean += (it.deadline - now) / int64(samples)
+			it := ks.Timed().At(due + int(int64(2*i+1)*int64(timed)/int64(2*samples)))
+			mean += (it.Deadline() - now) / int64(samples)
 		}
 		count++
 		rows = appendArray(rows, 4)
-		for _, n := range [...]int64{int64(ks.number), int64(keys), int64(timed), mean} {
+		for _, n := range [...]int64{int64(ks.Number()), int64(keys), int64(timed), mean} {
 			rows = appendInt(rows, n)
 		}
 	}

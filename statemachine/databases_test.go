@@ -205,7 +205,4 @@ func TestHashAndSessionsTellDatabasesApart(t *testing.T) {
 	if r.query(cmd(OpGet, "k").In(9)); r.m.Hash() != before {
 		t.Error("a read changed the hash")
 	}
-	if r.m.st.database(1).number = 2; r.m.Hash() == before {
-		t.Error("the hash ignores database numbers")
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/raft"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // withLargeZSet returns a nearly full machine, and a removal of n members from its sorted set "z".
@@ -165,6 +166,15 @@ func drawAroundRemovals(rnd *rand.Rand, n int) Command {
 // Scripts and transactions without memory for copies give the replies and effects of those that have it, or have no effect.
 func TestRemovalsWithoutMemoryAgainstThoseWithIt(t *testing.T) {
 	deferred, inPlace, refused := 0, 0, 0
+	for _, rule := range []*deferral{undoLRem.deferral, undoXDel.deferral, undoXAck.deferral} {
+		count := rule.count
+		t.Cleanup(func() { rule.count = count })
+		rule.count = func(d *store.DeferredRemoval, c *Command, it *item) (int64, bool) {
+			n, valid := count(d, c, it)
+			deferred += int(min(n, 1))
+			return n, valid
+		}
+	}
 	for seed := range uint64(600) {
 		rnd, n := rand.New(rand.NewPCG(seed, 0)), 3
 		if seed%10 < 2 {
@@ -185,11 +195,10 @@ func TestRemovalsWithoutMemoryAgainstThoseWithIt(t *testing.T) {
 			forced.now = plain.now
 			// The first lookup uses up the memory. With the second share, only large copies are refused.
 			var starved *Machine
-			var deferrals map[*item]*deferredRemoval
 			forced.m.onLookup = func(bool) {
 				if s := forced.m.st; starved != nil {
-					deferrals = map[*item]*deferredRemoval{}
-					starved.admission.undo.copied, starved.st.deferred = s.scratchLimit(s.used())+1<<20, deferrals
+					starved.st.StartDeferring()
+					starved.admission.undo.copied = s.scratchLimit(s.used()) + 1<<20
 					starved.admission.start, starved = s.memory.Capacity, nil
 				}
 			}
@@ -204,7 +213,6 @@ func TestRemovalsWithoutMemoryAgainstThoseWithIt(t *testing.T) {
 				} else if want := plain.quick(block(OpBlock, nil, commands...)); got != want {
 					t.Fatalf("seed %d: replies\n%s, want\n%s", seed, got, want)
 				}
-				deferred += len(deferrals)
 				continue
 			}
 
@@ -229,7 +237,7 @@ func TestRemovalsWithoutMemoryAgainstThoseWithIt(t *testing.T) {
 			if got != want || !bytes.Equal(entry, wantEntry) {
 				t.Fatalf("seed %d: replies and effects\n%s %q, want\n%s %q", seed, got, entry, want, wantEntry)
 			}
-			if deferred += len(deferrals); entry != nil {
+			if entry != nil {
 				plain.raw(wantEntry)
 				forced.raw(entry)
 			}

@@ -1,69 +1,11 @@
 package statemachine
 
 import (
-	"math"
-
 	"github.com/zeebo/xxh3"
 
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
-	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
-
-// chunkBytes cuts values for hashing, so that APPEND hashes what it adds and
-// not the whole value again.
-const chunkBytes = 4096
-
-// hashedAt returns content in the form that a level stores.
-func hashedAt(level uint32, c collection.Content) collection.Content {
-	if level >= longStringLevel && c.Kind == collection.KindString {
-		return c.WithSum()
-	}
-	return c
-}
-
-// sum is the sum of all elements of the key.
-func (it *item) sum() codec.Sum {
-	k := xxh3.HashString128(it.key())
-	s := it.head(k)
-	s.Add(it.chunks(k, 0))
-	return s
-}
-
-// head is the element that changes with every write to the key.
-func (it *item) head(k xxh3.Uint128) codec.Sum {
-	if it.kind() != collection.KindString {
-		c := it.content()
-		what := uint64(c.Kind)
-		if c.Large != nil {
-			what |= collection.LargeBit
-		}
-		in := c.Sum()
-		return codec.Element([8]uint64{codec.TagCollection, k.Hi, k.Lo, it.version, uint64(it.deadline), what, in.Hi, in.Lo})
-	}
-	return codec.Element([8]uint64{codec.TagKey, k.Hi, k.Lo, it.version, uint64(it.deadline), uint64(it.size())})
-}
-
-// chunks is the sum of the elements of the value from this chunk on.
-func (it *item) chunks(k xxh3.Uint128, first int) codec.Sum {
-	return it.chunksIn(k, first, math.MaxInt)
-}
-
-// chunksIn is the sum of the elements of these chunks, as far as they exist. See also longStringLevel.
-func (it *item) chunksIn(k xxh3.Uint128, first, last int) codec.Sum {
-	var s codec.Sum
-	if it.kind() != collection.KindString {
-		return s // its head has it all
-	}
-	if l := it.long(); l != nil && l.HasSum() {
-		return codec.Element([8]uint64{codec.TagLongString, k.Hi, k.Lo, l.Sum().Hi, l.Sum().Lo})
-	}
-	value, size := it.content(), int(it.size())
-	for i, at := first, first*chunkBytes; at < size && i <= last; i, at = i+1, at+chunkBytes {
-		h := xxh3.Hash128(value.Slice(at, at+chunkBytes))
-		s.Add(codec.Element([8]uint64{codec.TagChunk, k.Hi, k.Lo, uint64(i), h.Hi, h.Lo}))
-	}
-	return s
-}
 
 // head is the element that changes with every use of the session.
 func (s *session) head() codec.Sum {
@@ -99,8 +41,8 @@ func (l *Limits) sum() codec.Sum {
 // hash completes the running sum with what changes at every entry.
 func (s *state) hash() [16]byte {
 	t := s.lasting
-	for _, ks := range s.databases {
-		t.Add(ks.digest())
+	for _, ks := range s.Databases() {
+		t.Add(ks.Digest())
 	}
 	t.Add(s.birthSum)
 	if s.waits != nil {
@@ -112,26 +54,18 @@ func (s *state) hash() [16]byte {
 	if s.offset != 0 {
 		t.Add(codec.Element([8]uint64{tagClock, uint64(s.offset)}))
 	}
-	t.Add(codec.Element([8]uint64{codec.TagInstant, uint64(s.applied.Index), uint64(s.applied.Term), uint64(s.now), uint64(s.level)}))
+	t.Add(codec.Element([8]uint64{codec.TagInstant, uint64(s.Applied.Index), uint64(s.Applied.Term), uint64(s.Now), uint64(s.level)}))
 	return t.Bytes()
 }
 
 // recompute is hash from what is stored, without the running sums.
 func (s *state) recompute() [16]byte {
-	fresh := state{applied: s.applied, now: s.now, offset: s.offset, level: s.level, settings: s.limits.sum(), budgets: s.budgets, memory: s.memory}
+	fresh := state{Store: store.Store{Applied: s.Applied, Now: s.Now}, offset: s.offset, level: s.level, settings: s.limits.sum(), budgets: s.budgets, memory: s.memory}
 	for bucket, index := range s.births {
 		fresh.birthSum.Add(birth(bucket, index))
 	}
-	for _, ks := range s.databases {
-		db := &keyspace{number: ks.number, swapped: ks.swapped}
-		fresh.databases = append(fresh.databases, db)
-		ks.tree.Scan(func(it *item) bool {
-			if c := it.content(); c.Large != nil && c.Large.Recompute() != c.Large.Sum() {
-				db.running.Add(codec.Sum{Lo: 1}) // so it can't be right
-			}
-			db.running.Add(it.sum())
-			return true
-		})
+	for _, ks := range s.Databases() {
+		fresh.lasting.Add(ks.Recompute())
 	}
 	s.sessions.Scan(func(_ uint64, e *session) bool {
 		fresh.lasting.Add(e.sum())

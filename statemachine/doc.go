@@ -13,7 +13,7 @@
 // Apply continues. A View runs scripts on an overlay. Observe reports changes in log order.
 //
 // Start with Command and Machine.Apply. ops.go has the operation table, whose rows are
-// registered next to their handlers (strings.go, hashes.go and so on), and keyspace.go is the
-// only file that changes keys. The data structures are in internal/collection and
-// internal/stream. docs/formats/statemachine.md specifies the bytes.
+// registered next to their handlers (strings.go, hashes.go and so on). Handlers are methods of
+// executor. Only internal/store changes keys; it reports back through listener.go. The data structures
+// are in internal/collection and internal/stream. docs/formats/statemachine.md specifies the bytes.
 package statemachine

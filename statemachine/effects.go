@@ -28,7 +28,7 @@ type origin struct {
 
 func init() {
 	register([]operation{
-		{op: OpEffects, name: "effects", level: scriptLevel, class: classEffects, least: 2, most: unbounded, run: (*Machine).effects},
+		{op: OpEffects, name: "effects", level: scriptLevel, class: classEffects, least: 2, most: unbounded, control: (*Machine).effects},
 	})
 }
 
@@ -77,8 +77,8 @@ func inspectEffects(c, inner *Command) error {
 func (m *Machine) effects(c *Command, _ *item, dst []byte) []byte {
 	s := m.st
 	// Leaders see to that. Should one be wrong, nothing happens, on all nodes alike.
-	if c.Seq != uint64(s.applied.Index) || c.Num != int64(s.now) {
-		return appendErrorf(dst, "ERR the script ran for entry %d at time %d, this is entry %d at time %d; it did nothing", c.Seq, c.Num, s.applied.Index, s.now)
+	if c.Seq != uint64(s.Applied.Index) || c.Num != int64(s.Now) {
+		return appendErrorf(dst, "ERR the script ran for entry %d at time %d, this is entry %d at time %d; it did nothing", c.Seq, c.Num, s.Applied.Index, s.Now)
 	}
 	m.steps = 0
 	for _, b := range c.Args[2:] {

@@ -3,6 +3,8 @@ package statemachine
 import (
 	"fmt"
 	"testing"
+
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 func TestHashWithOnlyExpiredFieldsIsNoKey(t *testing.T) {
@@ -29,11 +31,11 @@ func TestCountingExpiredHashesIsBoundedAndCharged(t *testing.T) {
 	}
 	r.now += 10 * millisecond
 	r.do(cmd(OpTick))
-	r.m.st.work = 0
-	if r.query(cmd(OpDBSize)); r.m.st.work != removePerTick*visitCost {
-		t.Errorf("DBSIZE was charged %d", r.m.st.work)
+	r.m.st.Work = 0
+	if r.query(cmd(OpDBSize)); r.m.st.Work != removePerTick*store.VisitCost {
+		t.Errorf("DBSIZE was charged %d", r.m.st.Work)
 	}
-	if got := r.query(cmd(OpRandomKey)); got != show(t, appendNil(nil)) || r.m.st.work < 3*removePerTick*visitCost {
-		t.Errorf("RANDOMKEY: %s, charged %d", got, r.m.st.work)
+	if got := r.query(cmd(OpRandomKey)); got != show(t, appendNil(nil)) || r.m.st.Work < 3*removePerTick*store.VisitCost {
+		t.Errorf("RANDOMKEY: %s, charged %d", got, r.m.st.Work)
 	}
 }

@@ -3,8 +3,6 @@ package statemachine
 import (
 	"encoding/binary"
 	"slices"
-
-	"github.com/raftkv/raftkv/statemachine/internal/collection"
 )
 
 // The content of a snapshot: what Step encodes and Restore reads. See
@@ -64,19 +62,4 @@ func appendSession(dst []byte, s *session) []byte {
 		dst = append(dst, k.result...)
 	}
 	return dst
-}
-
-// appendItemHead appends a key's record up to its value, or to what a large collection's walk yields.
-func appendItemHead(dst []byte, r *record, level uint32) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(r.key)))
-	dst = append(dst, r.key...)
-	dst = binary.AppendUvarint(dst, r.version)
-	dst = binary.AppendUvarint(dst, uint64(r.deadline))
-	if level >= collectionLevel {
-		if r.Large != nil && r.Kind != collection.KindString {
-			return append(dst, byte(r.Kind)|collection.LargeBit)
-		}
-		dst = append(dst, byte(r.Kind))
-	}
-	return binary.AppendUvarint(dst, uint64(r.Bytes()))
 }

@@ -6,11 +6,11 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tidwall/btree"
 	"github.com/zeebo/xxh3"
 
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // Reads bypass the log, so how keys are used is not replicated state. The leader asks OpVictims,
@@ -74,11 +74,13 @@ type Usage interface {
 // TrackUsage makes the machine report uses of keys to u. nil ends it.
 func (m *Machine) TrackUsage(u Usage) { m.usage = u }
 
-// tracking is where state.find reports the keys of the running command.
+// tracking is where the store reports the keys of the running command.
 type tracking struct {
 	to         Usage // nil: nowhere
 	replicated bool
 }
+
+func (s *state) track(t tracking) { s.tracking, s.Tracking = t, t.to != nil }
 
 // trackingFor leaves out commands that only inspect a key, so that monitoring does not keep keys alive.
 func (m *Machine) trackingFor(op Op) tracking {
@@ -91,11 +93,9 @@ func (m *Machine) trackingFor(op Op) tracking {
 // UsageKey returns the hash by which a Usage knows a key.
 func UsageKey(db DB, key string) uint64 { return xxh3.HashStringSeed(key, uint64(db)) }
 
-func usageKey(db DB, it *item) uint64 { return UsageKey(db, it.key()) }
+func usageKey(db DB, it *item) uint64 { return UsageKey(db, it.Key()) }
 
 const (
-	ofEviction = 'e' // class of keyspace events
-
 	maxVictims       = 4096      // of one batch
 	maxVictimBytes   = 256 << 10 // of their keys
 	samplesPerVictim = 8
@@ -105,23 +105,23 @@ const (
 func init() {
 	register([]operation{
 		{op: OpEvict, name: "evict", level: MemoryLevel, class: classPlain, least: 2, most: 2 * maxVictims, step: 2, frees: true,
-			traits: noTouch, run: (*Machine).evict},
-		{op: OpVictims, name: "victims", level: MemoryLevel, class: classRead, noScript: true, run: (*Machine).pickVictims},
+			traits: noTouch, control: (*Machine).evict},
+		{op: OpVictims, name: "victims", level: MemoryLevel, class: classRead, noScript: true, control: (*Machine).pickVictims},
 	})
 }
 
 // pool returns the keys of a database that an evicting policy chooses from.
-func (p Policy) pool(ks *keyspace) *btree.BTreeG[*item] {
+func (p Policy) pool(ks *store.Keyspace) store.Index {
 	if p.volatile() {
-		return ks.timers
+		return ks.Timed()
 	}
-	return ks.tree
+	return ks.Keys()
 }
 
 // candidates returns the number of keys that may be evicted.
 func (s *state) candidates() (n int) {
 	if policy := s.memory.Max.Policy; policy != NoEviction {
-		for _, ks := range cmp.Or(s.below, s).databases {
+		for _, ks := range cmp.Or(s.below, s).Databases() {
 			n += policy.pool(ks).Len()
 		}
 	}
@@ -129,7 +129,7 @@ func (s *state) candidates() (n int) {
 }
 
 type victim struct {
-	in       *keyspace
+	in       *store.Keyspace
 	it       *item
 	coldness uint64
 }
@@ -145,20 +145,20 @@ func (s *state) victims(bytes int64, random codec.Rand, usage Usage) []victim {
 	sample := make([]victim, max(wanted*samplesPerVictim, minSamples))
 	for i := range sample {
 		v, at := &sample[i], random.Below(candidates)
-		for _, v.in = range s.databases {
-			if v.it, _ = policy.pool(v.in).GetAt(at); v.it != nil {
+		for _, v.in = range s.Databases() {
+			if v.it = policy.pool(v.in).At(at); v.it != nil {
 				break
 			}
 			at -= policy.pool(v.in).Len()
 		}
 		switch {
 		case policy == VolatileTTL:
-			v.coldness = uint64(math.MaxInt64 - v.it.deadline)
+			v.coldness = uint64(math.MaxInt64 - v.it.Deadline())
 		case !policy.ByRecency() && !policy.ByFrequency():
 		case usage != nil:
-			v.coldness = usage.Coldness(usageKey(v.in.number, v.it), raft.Index(v.it.version), s.applied.Index)
+			v.coldness = usage.Coldness(usageKey(DB(v.in.Number()), v.it), raft.Index(v.it.Version()), s.Applied.Index)
 		default:
-			v.coldness = uint64(s.applied.Index) - v.it.version
+			v.coldness = uint64(s.Applied.Index) - v.it.Version()
 		}
 	}
 	slices.SortStableFunc(sample, func(a, b victim) int { return cmp.Compare(b.coldness, a.coldness) })
@@ -169,8 +169,8 @@ func (s *state) victims(bytes int64, random codec.Rand, usage Usage) []victim {
 		}
 		if !seen[v.it] {
 			seen[v.it], chosen = true, append(chosen, v)
-			bytes -= v.it.footprint()
-			keyBytes += len(v.it.key())
+			bytes -= v.it.Footprint()
+			keyBytes += len(v.it.Key())
 		}
 	}
 	return chosen
@@ -187,13 +187,13 @@ func (s *state) excess() int64 {
 
 func (m *Machine) pickVictims(c *Command, _ *item, dst []byte) []byte {
 	// A transaction may contain reads, and its result may be stored in a session.
-	if m.st.journal.open || m.st.excess() <= 0 || m.st.candidates() == 0 {
+	if m.st.InTransaction() || m.st.excess() <= 0 || m.st.candidates() == 0 {
 		return appendNil(dst)
 	}
 	evict := Command{Op: OpEvict}
 	for _, v := range m.st.victims(m.st.excess(), codec.Rand(c.Num), m.usage) {
-		condition := binary.BigEndian.AppendUint16(nil, uint16(v.in.number))
-		evict.Args = append(evict.Args, codec.BytesOf(v.it.key()), binary.BigEndian.AppendUint64(condition, v.in.version(v.it)))
+		condition := binary.BigEndian.AppendUint16(nil, v.in.Number())
+		evict.Args = append(evict.Args, codec.BytesOf(v.it.Key()), binary.BigEndian.AppendUint64(condition, v.in.VersionOf(v.it)))
 	}
 	return appendBytes(dst, AppendCommand(nil, evict))
 }
@@ -207,22 +207,22 @@ func (m *Machine) evict(c *Command, _ *item, dst []byte) []byte {
 			continue
 		}
 		ks := s.database(DB(binary.BigEndian.Uint16(condition)))
-		it := ks.keys.get(c.Args[i])
-		if it != nil && ks.version(it) == binary.BigEndian.Uint64(condition[2:]) && (it.deadline != 0 || !s.memory.Max.Policy.volatile()) {
+		it := ks.Get(c.Args[i])
+		if it != nil && ks.VersionOf(it) == binary.BigEndian.Uint64(condition[2:]) && (it.Deadline() != 0 || !s.memory.Max.Policy.volatile()) {
 			m.evictKey(ks, it)
 		}
 	}
 	return appendInt(dst, int64(m.evicted-before))
 }
 
-func (m *Machine) evictKey(ks *keyspace, it *item) {
+func (m *Machine) evictKey(ks *store.Keyspace, it *item) {
 	s := m.st
-	defer s.use(s.use(ks.number))
-	if s.due(it) {
-		s.expire(it)
+	defer s.use(s.use(DB(ks.Number())))
+	if s.Due(it) {
+		s.Expire(it)
 		return
 	}
-	s.remove(it, "evicted", ofEviction)
+	s.Remove(it, "evicted", store.OfEviction)
 	m.evicted++
 }
 
@@ -239,7 +239,7 @@ func (m *Machine) evictFor(need int64) {
 	}
 	// The cost stays proportional to the write. A larger excess is left to the leader, which knows the reads.
 	goal := max(ceiling-need, s.used()-2*need)
-	for random := codec.Rand(s.applied.Index); s.used() > goal && s.candidates() > 0; {
+	for random := codec.Rand(s.Applied.Index); s.used() > goal && s.candidates() > 0; {
 		for _, v := range s.victims(s.used()-goal, codec.Rand(random.Next()), nil) {
 			m.evictKey(v.in, v.it)
 		}

@@ -1,29 +1,33 @@
 package statemachine
 
-import "math"
+import (
+	"math"
+
+	"github.com/raftkv/raftkv/statemachine/internal/store"
+)
 
 func init() {
 	register([]operation{
 		{op: OpExpire, name: "expire", level: 1, class: classWrite, flags: FlagIn | FlagAt | FlagNX | FlagXX | FlagGT | FlagLT, least: 1, most: 1, frees: true,
-			edits: noKeys, growth: addsNothing, undo: undoKey, traits: neverRefused | ignoresElements, run: (*Machine).expire},
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: neverRefused | ignoresElements, run: (*executor).expire},
 		{op: OpPersist, name: "persist", level: 1, class: classWrite, least: 1, most: 1,
-			edits: noKeys, growth: addsNothing, undo: undoKey, traits: ignoresElements, run: (*Machine).persist},
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: ignoresElements, run: (*executor).persist},
 		{op: OpTTL, name: "pttl", level: 1, class: classRead, least: 1, most: 1, key: anyKey,
-			traits: ignoresElements | noTouch, run: (*Machine).ttl},
+			traits: ignoresElements | noTouch, run: (*executor).ttl},
 		{op: OpDeadline, name: "pexpiretime", level: 1, class: classRead, least: 1, most: 1, key: anyKey,
-			traits: ignoresElements | noTouch, run: (*Machine).expireTime},
+			traits: ignoresElements | noTouch, run: (*executor).expireTime},
 	})
 }
 
 // expire sets a deadline if the key is there and the condition allows it.
-func (m *Machine) expire(c *Command, _ *item, dst []byte) []byte {
-	s := m.st
+func (ex *executor) expire(c *Command, _ *item, dst []byte) []byte {
+	s := ex.st
 	deadline, passed, fault := s.requestedDeadline(c)
 	if fault != "" {
 		return appendError(dst, fault)
 	}
-	it := s.current(c.Args[0])
-	if it == nil || !allowsDeadline(c.Flags, it.deadline, deadline) {
+	it := s.FindForWrite(c.Args[0])
+	if it == nil || !allowsDeadline(c.Flags, it.Deadline(), deadline) {
 		return appendInt(dst, 0)
 	}
 	if passed {
@@ -56,20 +60,20 @@ func allowsDeadline(f Flags, old, deadline int64) bool {
 }
 
 // persist takes the deadline away.
-func (m *Machine) persist(c *Command, _ *item, dst []byte) []byte {
-	it := m.st.current(c.Args[0])
-	if it != nil && m.st.lift(it) {
+func (ex *executor) persist(c *Command, _ *item, dst []byte) []byte {
+	it := ex.st.FindForWrite(c.Args[0])
+	if it != nil && ex.st.lift(it) {
 		return appendInt(dst, 1)
 	}
 	return appendInt(dst, 0)
 }
 
-func (m *Machine) ttl(_ *Command, it *item, dst []byte) []byte {
-	return appendInt(dst, m.st.keyTTL(it, false))
+func (ex *executor) ttl(_ *Command, it *item, dst []byte) []byte {
+	return appendInt(dst, ex.st.keyTTL(it, false))
 }
 
-func (m *Machine) expireTime(_ *Command, it *item, dst []byte) []byte {
-	return appendInt(dst, m.st.keyTTL(it, true))
+func (ex *executor) expireTime(_ *Command, it *item, dst []byte) []byte {
+	return appendInt(dst, ex.st.keyTTL(it, true))
 }
 
 // keyTTL is reportTTL for a key, or -2 if it is missing.
@@ -77,7 +81,7 @@ func (s *state) keyTTL(it *item, absolute bool) int64 {
 	if it == nil {
 		return -2
 	}
-	return s.reportTTL(it.deadline, absolute)
+	return s.reportTTL(it.Deadline(), absolute)
 }
 
 // reportTTL returns a deadline as Unix time or as a TTL, in milliseconds, or -1 if there is none.
@@ -114,8 +118,8 @@ func (s *state) newDeadline(c *Command) (deadline int64, fault string) {
 
 // nextMillis is log time rounded up: a key lives at least as long as was asked for.
 func (s *state) nextMillis() int64 {
-	now := s.nowMillis()
-	if int64(s.now)%millisecond != 0 {
+	now := s.NowMillis()
+	if int64(s.Now)%millisecond != 0 {
 		now++
 	}
 	return now
@@ -123,20 +127,20 @@ func (s *state) nextMillis() int64 {
 
 // limitLife gives a stored key a deadline; one that has passed removes it.
 func (s *state) limitLife(it *item, deadline int64) {
-	if deadline <= s.nowMillis() {
-		s.remove(it, "del", ofAny)
+	if deadline <= s.NowMillis() {
+		s.Remove(it, "del", store.OfAny)
 		return
 	}
-	s.reschedule(it, deadline)
-	s.changed(it, "expire", ofAny)
+	s.SetDeadline(it, deadline)
+	s.changed(it, "expire", store.OfAny)
 }
 
 // lift takes the deadline of a stored key away and tells whether it had one.
 func (s *state) lift(it *item) bool {
-	if it.deadline == 0 {
+	if it.Deadline() == 0 {
 		return false
 	}
-	s.reschedule(it, 0)
-	s.changed(it, "persist", ofAny)
+	s.SetDeadline(it, 0)
+	s.changed(it, "persist", store.OfAny)
 	return true
 }

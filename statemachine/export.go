@@ -16,7 +16,7 @@ func Export(meta raft.SnapshotMeta, content io.Reader, yield func(*rdb.Record) e
 	in := &abortable{Reader: content}
 	s, err := restore(meta, in, level, func(s *state, it *item) bool {
 		if in.err == nil {
-			in.err = yield(&rdb.Record{DB: int(s.number), Key: codec.BytesOf(it.key()), ExpireAt: it.deadline, Value: s.exportValue(it)})
+			in.err = yield(&rdb.Record{DB: int(s.selected()), Key: codec.BytesOf(it.Key()), ExpireAt: s.toWall(it.Deadline()), Value: s.exportValue(it)})
 		}
 		return false
 	})
@@ -48,25 +48,25 @@ func (s *state) exportValue(it *item) (v rdb.Value) {
 		v.Elements = append(v.Elements, elements...)
 		return true
 	}
-	switch it.kind() {
+	switch it.Kind() {
 	case collection.KindString:
-		add(it.value())
+		add(it.Value())
 	case collection.KindList:
-		v.Kind, v.Elements = rdb.List, make([][]byte, 0, it.list().Len())
-		for _, e := range it.list().Ascend(0) {
+		v.Kind, v.Elements = rdb.List, make([][]byte, 0, it.List().Len())
+		for _, e := range it.List().Ascend(0) {
 			add(codec.BytesOf(e))
 		}
 	case collection.KindSet:
-		v.Kind, v.Elements = rdb.Set, make([][]byte, 0, it.set().Len())
-		it.set().Each(func(name, _ []byte) bool { return add(name) })
+		v.Kind, v.Elements = rdb.Set, make([][]byte, 0, it.Set().Len())
+		it.Set().Each(func(name, _ []byte) bool { return add(name) })
 	case collection.KindHash:
-		v.Kind, v.Elements, v.FieldExpiry = rdb.Hash, make([][]byte, 0, 2*it.dict().Len()), s.fieldExpiries(it)
-		it.dict().Each(func(name, data []byte) bool { return add(name, data) })
+		v.Kind, v.Elements, v.FieldExpiry = rdb.Hash, make([][]byte, 0, 2*it.Dict().Len()), s.fieldExpiries(it)
+		it.Dict().Each(func(name, data []byte) bool { return add(name, data) })
 	case collection.KindZSet:
-		v.Kind, v.Elements = rdb.ZSet, make([][]byte, 0, 2*it.dict().Len())
-		it.dict().Each(func(name, score []byte) bool { return add(score, name) })
+		v.Kind, v.Elements = rdb.ZSet, make([][]byte, 0, 2*it.Dict().Len())
+		it.Dict().Each(func(name, score []byte) bool { return add(score, name) })
 	case collection.KindStream:
-		v = it.stream().Export()
+		v = it.Stream().Export()
 		convertConsumerTimes(v.State, s.toWall)
 	}
 	return v
@@ -74,14 +74,26 @@ func (s *state) exportValue(it *item) (v rdb.Value) {
 
 // fieldExpiries returns the expiry of each field in Unix milliseconds, in the order of Dict.Each, or nil if none has a TTL.
 func (s *state) fieldExpiries(it *item) (list []int64) {
-	if it.fieldDeadline() == 0 {
+	if it.FieldDeadline() == 0 {
 		return nil
 	}
-	d := it.dict()
+	d := it.Dict()
 	list = make([]int64, 0, d.Len())
 	d.Each(func(name, _ []byte) bool {
 		list = append(list, s.toWall(d.Deadline(name)))
 		return true
 	})
 	return list
+}
+
+// convertConsumerTimes converts the seen and delivery times of a stream in place.
+func convertConsumerTimes(s *rdb.StreamState, convert func(int64) int64) {
+	for _, g := range s.Groups {
+		for i, c := range g.Consumers {
+			g.Consumers[i].Seen = convert(c.Seen)
+			for j, p := range c.Pending {
+				c.Pending[j].At = convert(p.At)
+			}
+		}
+	}
 }

@@ -65,7 +65,7 @@ func TestIntersectionOfLargeSetsIsCounted(t *testing.T) {
 
 func TestPrefetchTakesAnyBytesAndChangesNothing(t *testing.T) {
 	r := withLargeCollections(t)
-	for i := range prefetchKeys {
+	for i := range 4096 { // smaller databases are not prefetched
 		r.do(cmd(OpSet, fmt.Sprint(i), string(make([]byte, i%3*i))))
 	}
 	before := r.m.Hash()

@@ -66,8 +66,13 @@ func TestFieldTTLsAgainstModel(t *testing.T) {
 			}
 		}
 		r.m.Apply(r.entry(AppendCommand(nil, c.In(db))), nil)
-		if timer, _ := r.m.st.nextFieldExpiry(); timer.it != nil && r.m.st.fieldsDue(timer.it) {
-			key, unswept = timer.it.key(), unswept+1
+		for _, ks := range r.m.st.Databases() {
+			ks.Keys().Scan(func(it *item) bool {
+				if r.m.st.FieldsDue(it) {
+					key, unswept = it.Key(), unswept+1
+				}
+				return !r.m.st.FieldsDue(it)
+			})
 		}
 		want, there := live(key)[name]
 		if !there {

@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // DefaultViewBytes is what a frozen view may hold back, unless LimitView says otherwise.
@@ -73,18 +74,18 @@ type frozenDB struct {
 	key string // keys up to this one are encoded, once begun
 	any bool   // a key is encoded: "" is a key too
 
-	tree        *btree.BTreeG[*item] // the keyspace's, until a flush leaves it to the view
-	oldKeys     *btree.BTreeG[record]
+	tree        store.Index // the keyspace's, until a flush leaves it to the view
+	oldKeys     *btree.BTreeG[store.Record]
 	flushedCost int64
 }
 
 // freezeDatabases returns database 0 and those that a snapshot must hold.
 func (s *state) freezeDatabases() (list []*frozenDB) {
-	for _, ks := range s.databases {
-		if ks.number == 0 || ks.tree.Len() > 0 || ks.swapped != 0 {
+	for _, ks := range s.Databases() {
+		if ks.Number() == 0 || ks.Keys().Len() > 0 || ks.Swapped() != 0 {
 			list = append(list, &frozenDB{
-				number: ks.number, swapped: ks.swapped, count: ks.tree.Len(), tree: ks.tree,
-				oldKeys: btree.NewBTreeGOptions(func(a, b record) bool { return a.key < b.key }, btree.Options{NoLocks: true}),
+				number: DB(ks.Number()), swapped: ks.Swapped(), count: ks.Keys().Len(), tree: ks.Keys(),
+				oldKeys: btree.NewBTreeGOptions(func(a, b store.Record) bool { return a.Key < b.Key }, btree.Options{NoLocks: true}),
 			})
 		}
 	}
@@ -98,12 +99,12 @@ func (d *frozenDB) appendHead(dst []byte, count int) []byte {
 }
 
 // pending returns the frozen form of a keyspace, or nil if the view does not need its keys.
-func (v *view) pending(ks *keyspace) *frozenDB {
+func (v *view) pending(ks *store.Keyspace) *frozenDB {
 	if v == nil {
 		return nil
 	}
 	for _, d := range v.databases {
-		if d.tree == ks.tree {
+		if d.tree == ks.Keys() {
 			return d
 		}
 	}
@@ -168,8 +169,8 @@ func (m *Machine) Freeze() error {
 	s := m.st
 	s.view = &view{
 		head: header{
-			level: s.level, applied: s.applied, now: s.now, offset: s.offset, hash: s.hash(), limits: s.limits, budgets: s.budgets, memory: s.memory,
-			sessions: uint64(s.sessions.Len()), keys: uint64(s.tree.Len()),
+			level: s.level, applied: s.Applied, now: s.Now, offset: s.offset, hash: s.hash(), limits: s.limits, budgets: s.budgets, memory: s.memory,
+			sessions: uint64(s.sessions.Len()), keys: uint64(s.Keys().Len()),
 		},
 		databases: s.freezeDatabases(),
 		limit:     m.viewLimit,
@@ -213,20 +214,20 @@ func (m *Machine) Thaw() {
 }
 
 // keepKey puts a key aside that is about to change, if the view still needs it.
-func (v *view) keepKey(ks *keyspace, it *item) {
+func (v *view) keepKey(ks *store.Keyspace, it *item) {
 	d := v.pending(ks)
-	if d == nil || it.version > uint64(v.head.applied.Index) {
+	if d == nil || it.Version() > uint64(v.head.applied.Index) {
 		return
 	}
-	if sharesParts(it.content()) && it.key() >= d.key {
-		v.shared += it.footprint()
+	if sharesParts(it.Content()) && it.Key() >= d.key {
+		v.shared += it.Footprint()
 	}
-	if d.any && it.key() <= d.key {
+	if d.any && it.Key() <= d.key {
 		return
 	}
-	r := it.record()
+	r := it.Record()
 	if _, again := d.oldKeys.Set(r); !again { // again after a rollback
-		v.hold(r.cost())
+		v.hold(recordCost(&r))
 	}
 }
 
@@ -240,16 +241,16 @@ func (v *view) keepSession(e *session) {
 }
 
 // keepAll is keepKey for all keys at once: the view goes on with the tree itself.
-func (v *view) keepAll(ks *keyspace) {
+func (v *view) keepAll(ks *store.Keyspace) {
 	if d := v.pending(ks); d != nil && d.flushedCost == 0 {
-		d.flushedCost = ks.bytes + int64(ks.tree.Len())*oldKeyOverhead
+		d.flushedCost = ks.Bytes() + int64(ks.Keys().Len())*oldKeyOverhead
 		v.hold(d.flushedCost)
 	}
 }
 
-// cost leaves out what a large collection holds: what is held back of it are the parts that writes touch.
-func (r *record) cost() int64 {
-	n := int64(len(r.key)) + oldKeyOverhead
+// recordCost leaves out what a large collection holds: what is held back of it are the parts that writes touch.
+func recordCost(r *store.Record) int64 {
+	n := int64(len(r.Key)) + oldKeyOverhead
 	if !sharesParts(r.Content) {
 		n += r.Bytes()
 	}
@@ -371,9 +372,9 @@ func (v *view) stepKeys(d *frozenDB, dst []byte, limit int) (out []byte, done bo
 			}
 		}
 	}
-	emit := func(r record) {
-		dst = appendItemHead(dst, &r, v.head.level)
-		d.key, d.any, v.rest = r.key, true, r.Flat
+	emit := func(r store.Record) {
+		dst = r.AppendHead(dst, v.head.level >= collectionLevel)
+		d.key, d.any, v.rest = r.Key, true, r.Flat
 		if r.Large != nil {
 			v.more = r.Large.Walk()
 		}
@@ -383,11 +384,11 @@ func (v *view) stepKeys(d *frozenDB, dst []byte, limit int) (out []byte, done bo
 	old := func(to *item) {
 		for !full() {
 			r, ok := d.oldKeys.Min()
-			if !ok || to != nil && r.key > to.key() {
+			if !ok || to != nil && r.Key > to.Key() {
 				return
 			}
 			d.oldKeys.PopMin()
-			v.bytes -= r.cost()
+			v.bytes -= recordCost(&r)
 			emit(r)
 		}
 	}
@@ -396,27 +397,27 @@ func (v *view) stepKeys(d *frozenDB, dst []byte, limit int) (out []byte, done bo
 		return dst, false
 	}
 	stopped := false
-	d.tree.Ascend(newItem(codec.BytesOf(d.key)), func(it *item) bool {
-		if d.any && it.key() <= d.key {
+	d.tree.Ascend(store.NewItem(codec.BytesOf(d.key)), func(it *item) bool {
+		if d.any && it.Key() <= d.key {
 			return true
 		}
-		if it.version <= frozen {
-			it.settle()
+		if it.Version() <= frozen {
+			it.Settle()
 		}
 		old(it)
 		if stopped = full(); stopped {
 			return false
 		}
-		if d.any && it.key() == d.key {
+		if d.any && it.Key() == d.key {
 			return true // old emitted it; a rollback may have restored its version since it was put aside
 		}
-		if it.version <= frozen {
-			emit(it.record())
+		if it.Version() <= frozen {
+			emit(it.Record())
 		} else {
 			skipped++
 			// Passed over: the next step need not look again. What is put aside
 			// up to here is encoded, and nothing new comes in below.
-			d.key, d.any = it.key(), true
+			d.key, d.any = it.Key(), true
 		}
 		return true
 	})

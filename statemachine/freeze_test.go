@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // steps encodes the rest of the view in parts of max bytes, with between in between.
@@ -77,9 +78,9 @@ func TestFrozenViewIsAPointInTime(t *testing.T) {
 			t.Fatalf("%d bytes held back at the end", held)
 		}
 		a.Thaw()
-		a.st.tree.Scan(func(it *item) bool {
-			if it.keyLen&valueLent != 0 && it.version <= uint64(at.Last.Index) {
-				t.Fatalf("key %q of entry %d is still lent by the log, which the snapshot of %d lets go", it.key(), it.version, at.Last.Index)
+		a.st.Keys().Scan(func(it *item) bool {
+			if it.Borrowed() && it.Version() <= uint64(at.Last.Index) {
+				t.Fatalf("key %q of entry %d is still lent by the log, which the snapshot of %d lets go", it.Key(), it.Version(), at.Last.Index)
 			}
 			return true
 		})
@@ -243,7 +244,7 @@ func sample(t testing.TB) *rig {
 // chunky is sample with a value of two different chunks.
 func chunky(t testing.TB) *rig {
 	r := sample(t)
-	r.do(cmd(OpSet, "big", strings.Repeat("x", chunkBytes)+strings.Repeat("y", chunkBytes)))
+	r.do(cmd(OpSet, "big", strings.Repeat("x", store.ChunkBytes)+strings.Repeat("y", store.ChunkBytes)))
 	return r
 }
 
@@ -344,12 +345,6 @@ func TestLargeKeysAndValuesRestore(t *testing.T) {
 	if !bytes.Equal(encode(t, r.m), want) {
 		t.Error("restored state differs")
 	}
-	r.m.st.tree.Scan(func(it *item) bool {
-		if it.keyLen&valueRoom != 0 {
-			t.Errorf("the value of %q has room behind it", it.key())
-		}
-		return true
-	})
 }
 
 // Forgetting results clears them in place; the view has its own.
@@ -377,10 +372,9 @@ func TestViewKeepsResultsThatAreForgottenSince(t *testing.T) {
 // The hash of the whole can be right and the content wrong all the same.
 func TestRestoreRefusesWrongOrder(t *testing.T) {
 	one := func(key string, version uint64) *item {
-		it := newItem([]byte(key))
-		it.setValue([]byte("v"))
-		it.version = version
-		return it
+		s := newState(DefaultLimits())
+		s.Applied.Index = raft.Index(version)
+		return s.SetString(nil, []byte(key), []byte("v"), 0, "set")
 	}
 	kept := func(id, used uint64, at raft.Time) *session { return &session{id: id, used: used, usedAt: at} }
 	for name, tc := range map[string]struct {
@@ -402,13 +396,13 @@ func TestRestoreRefusesWrongOrder(t *testing.T) {
 		"no id":                  {nil, []*session{kept(0, 4, 2)}, false},
 	} {
 		s := newState(DefaultLimits())
-		s.applied, s.now = raft.EntryID{Term: 1, Index: 9}, 8
-		h := header{level: 1, applied: s.applied, now: s.now, limits: s.limits, keys: uint64(len(tc.items)), sessions: uint64(len(tc.sessions))}
+		s.Applied, s.Now = raft.EntryID{Term: 1, Index: 9}, 8
+		h := header{level: 1, applied: s.Applied, now: s.Now, limits: s.limits, keys: uint64(len(tc.items)), sessions: uint64(len(tc.sessions))}
 		for _, it := range tc.items {
-			s.running.Add(it.sum())
+			s.Load(it, false)
 		}
 		for _, e := range tc.sessions {
-			s.running.Add(e.sum())
+			s.lasting.Add(e.sum())
 		}
 		h.hash = s.hash()
 		content := h.append(nil)
@@ -417,12 +411,12 @@ func TestRestoreRefusesWrongOrder(t *testing.T) {
 		}
 		content = append(content, sectionKeys)
 		for _, it := range tc.items {
-			r := it.record()
-			content = append(appendItemHead(content, &r, 1), r.Flat...)
+			r := it.Record()
+			content = append(r.AppendHead(content, false), r.Flat...)
 		}
 		content = append(content, sectionUsers, 0, sectionBirths, 0, sectionEnd)
 		m := New(DefaultLimits())
-		err := m.Restore(raft.SnapshotMeta{Last: s.applied, Time: s.now, Level: 1, Hash: h.hash}, bytes.NewReader(content))
+		err := m.Restore(raft.SnapshotMeta{Last: s.Applied, Time: s.Now, Level: 1, Hash: h.hash}, bytes.NewReader(content))
 		if (err == nil) != tc.ok || err != nil && !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -34,18 +34,18 @@ type library struct{ name, functions, source string }
 func init() {
 	register([]operation{
 		{op: OpFunctionLoad, name: "function|load", level: functionLevel, class: classWrite, flags: FlagReplace | FlagFlush, most: unbounded, step: 3,
-			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*Machine).loadLibraries},
+			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*executor).loadLibraries},
 		{op: OpFunctionDelete, name: "function|delete", level: functionLevel, class: classWrite, most: 1, frees: true,
-			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*Machine).deleteLibraries},
-		{op: OpFunctions, name: "function|list", level: functionLevel, class: classRead, run: (*Machine).listLibraries},
+			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*executor).deleteLibraries},
+		{op: OpFunctions, name: "function|list", level: functionLevel, class: classRead, run: (*executor).listLibraries},
 	})
 }
 
 // loadLibraries loads all libraries of c, or none.
-func (m *Machine) loadLibraries(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) loadLibraries(c *Command, _ *item, dst []byte) []byte {
 	var all []library
 	if c.Flags&FlagFlush == 0 {
-		all = slices.Clone(m.st.libraries)
+		all = slices.Clone(ex.st.libraries)
 	}
 	var added library
 	for args := range slices.Chunk(c.Args, 3) {
@@ -57,7 +57,7 @@ func (m *Machine) loadLibraries(c *Command, _ *item, dst []byte) []byte {
 			all = slices.Delete(all, at, at+1)
 		}
 		if all = append(all, added); !librariesFit(all) {
-			return m.refuse(dst, "ERR at most %d function libraries with %d bytes can be loaded", maxScripts, maxScriptsBytes)
+			return ex.refuse(dst, "ERR at most %d function libraries with %d bytes can be loaded", maxScripts, maxScriptsBytes)
 		}
 	}
 	taken := make(map[string]bool)
@@ -70,7 +70,7 @@ func (m *Machine) loadLibraries(c *Command, _ *item, dst []byte) []byte {
 		}
 	}
 	slices.SortFunc(all, func(a, b library) int { return strings.Compare(a.name, b.name) })
-	m.st.setLibraries(all)
+	ex.st.setLibraries(all)
 	return appendBytes(dst, added.name)
 }
 
@@ -84,22 +84,22 @@ func foldASCII(name string) string {
 	}, name)
 }
 
-func (m *Machine) deleteLibraries(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) deleteLibraries(c *Command, _ *item, dst []byte) []byte {
 	var left []library
 	if len(c.Args) == 1 {
-		at := indexLibrary(m.st.libraries, string(c.Args[0]))
+		at := indexLibrary(ex.st.libraries, string(c.Args[0]))
 		if at < 0 {
 			return appendError(dst, "ERR Library not found")
 		}
-		left = slices.Delete(slices.Clone(m.st.libraries), at, at+1)
+		left = slices.Delete(slices.Clone(ex.st.libraries), at, at+1)
 	}
-	m.st.setLibraries(left)
+	ex.st.setLibraries(left)
 	return appendOK(dst)
 }
 
-func (m *Machine) listLibraries(_ *Command, _ *item, dst []byte) []byte {
-	dst = appendArray(dst, len(m.st.libraries))
-	for _, l := range m.st.libraries {
+func (ex *executor) listLibraries(_ *Command, _ *item, dst []byte) []byte {
+	dst = appendArray(dst, len(ex.st.libraries))
+	for _, l := range ex.st.libraries {
 		dst = appendBytes(dst, l.source)
 	}
 	return dst
@@ -141,7 +141,7 @@ func (s *state) setLibraries(all []library) {
 		s.lasting.Add(librariesSum(to))
 		s.libraries = to
 	}
-	s.onUndo(func() { swap(old) })
+	s.OnUndo(func() { swap(old) })
 	swap(all)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // seedWaits are commands that wait: for each type one, in vain, and one that ends them.
@@ -76,8 +77,8 @@ func FuzzApplyCollections(f *testing.F) {
 // Whatever a snapshot may hold as a small collection can be read by all operations.
 func FuzzCollection(f *testing.F) {
 	r, _ := collected(f)
-	r.m.st.tree.Scan(func(it *item) bool {
-		if c := it.content(); c.Large == nil {
+	r.m.st.Keys().Scan(func(it *item) bool {
+		if c := it.Content(); c.Large == nil {
 			f.Add(byte(c.Kind), c.Flat)
 		}
 		return true
@@ -88,7 +89,7 @@ func FuzzCollection(f *testing.F) {
 			return
 		}
 		m := newLevelled()
-		m.st.put(nil, []byte("k"), c, 0, "set", ofAny)
+		m.st.Put(nil, []byte("k"), c, 0, "set", store.OfAny)
 		for _, all := range [][]Command{seedHashes(), seedSets(), seedZSets(), seedLists()} {
 			for _, x := range all {
 				x.Args = slices.Clone(x.Args)

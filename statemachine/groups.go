@@ -1,38 +1,42 @@
 package statemachine
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 	"github.com/raftkv/raftkv/statemachine/internal/stream"
 )
 
 func init() {
 	register([]operation{
 		{op: OpXSetID, name: "xsetid", level: collectionLevel, class: classWrite, least: 3, most: 3, key: streamKey,
-			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*Machine).xsetID},
+			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*executor).xsetID},
 		{op: OpXGroupCreate, name: "xgroup|create", level: collectionLevel, class: classWrite, flags: FlagMake, least: 3, most: 3, key: streamKey,
-			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*Machine).groupCreate},
+			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*executor).groupCreate},
 		{op: OpXGroupSetID, name: "xgroup|setid", level: collectionLevel, class: classWrite, least: 3, most: 3, key: streamKey,
-			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*Machine).groupSetID},
+			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*executor).groupSetID},
 		{op: OpXGroupDestroy, name: "xgroup|destroy", level: collectionLevel, class: classWrite, least: 2, most: 2, key: streamKey, frees: true,
-			edits: noKeys, growth: addsNothing, undo: undoKey, traits: neverRefused, run: (*Machine).groupDestroy},
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: neverRefused, run: (*executor).groupDestroy},
 		{op: OpXGroupJoin, name: "xgroup|createconsumer", level: collectionLevel, class: classWrite, least: 3, most: 3, key: streamKey,
-			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*Machine).groupJoin},
+			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*executor).groupJoin},
 		{op: OpXGroupLeave, name: "xgroup|delconsumer", level: collectionLevel, class: classWrite, least: 3, most: 3, key: streamKey, frees: true,
-			edits: firstKey, growth: addsNothing, undo: undoDeliveries(consumerPending), traits: neverRefused, run: (*Machine).groupLeave},
+			edits: firstKey, growth: addsNothing, undo: undoDeliveries(consumerPending), traits: neverRefused, run: (*executor).groupLeave},
 		{op: OpXReadGroup, name: "xreadgroup", level: collectionLevel, class: classWrite, flags: FlagNoAck, least: 4, most: unbounded, step: 2,
-			edits: groupStreams, growth: addsPending, undo: undoDeliveries(reread), wait: waitForGroup, run: (*Machine).xreadGroup},
+			edits: groupStreams, growth: addsPending, undo: undoDeliveries(reread), wait: waitForGroup, run: (*executor).xreadGroup},
 		{op: OpXAck, name: "xack", level: collectionLevel, class: classWrite, least: 3, most: unbounded, key: streamKey, frees: true,
-			edits: firstKey, growth: addsNothing, undo: undoXAck, traits: neverRefused, run: (*Machine).xack},
+			edits: firstKey, growth: addsNothing, undo: undoXAck, traits: neverRefused, run: (*executor).xack},
 		{op: OpXClaim, name: "xclaim", level: collectionLevel, class: classWrite, least: 5, most: unbounded, key: streamKey,
-			edits: firstKey, growth: addsNothing, undo: undoArguments, run: (*Machine).xclaim},
+			edits: firstKey, growth: addsNothing, undo: undoArguments, run: (*executor).xclaim},
 		{op: OpXAutoClaim, name: "xautoclaim", level: collectionLevel, class: classWrite, flags: FlagJustID, least: 4, most: 4, key: streamKey,
-			edits: firstKey, growth: addsNothing, undo: undoDeliveries(autoClaimed), run: (*Machine).xautoClaim},
-		{op: OpXPending, name: "xpending", level: collectionLevel, class: classRead, least: 2, most: 2, key: streamKey, run: (*Machine).xpending},
-		{op: OpXDeliveries, name: "xpending", level: collectionLevel, class: classRead, least: 5, most: 6, key: streamKey, run: (*Machine).xdeliveries},
-		{op: OpXInfo, name: "xinfo|stream", level: collectionLevel, class: classRead, least: 1, most: 1, key: streamKey, run: (*Machine).xinfo},
-		{op: OpXInfoFull, name: "xinfo|stream", level: collectionLevel, class: classRead, least: 1, most: 1, key: streamKey, run: (*Machine).xinfoFull},
-		{op: OpXGroups, name: "xinfo|groups", level: collectionLevel, class: classRead, least: 1, most: 1, key: streamKey, run: (*Machine).xgroups},
-		{op: OpXConsumers, name: "xinfo|consumers", level: collectionLevel, class: classRead, least: 3, most: 3, key: streamKey, run: (*Machine).xconsumers},
+			edits: firstKey, growth: addsNothing, undo: undoDeliveries(autoClaimed), run: (*executor).xautoClaim},
+		{op: OpXPending, name: "xpending", level: collectionLevel, class: classRead, least: 2, most: 2, key: streamKey, run: (*executor).xpending},
+		{op: OpXDeliveries, name: "xpending", level: collectionLevel, class: classRead, least: 5, most: 6, key: streamKey, run: (*executor).xdeliveries},
+		{op: OpXInfo, name: "xinfo|stream", level: collectionLevel, class: classRead, least: 1, most: 1, key: streamKey, run: (*executor).xinfo},
+		{op: OpXInfoFull, name: "xinfo|stream", level: collectionLevel, class: classRead, least: 1, most: 1, key: streamKey, run: (*executor).xinfoFull},
+		{op: OpXGroups, name: "xinfo|groups", level: collectionLevel, class: classRead, least: 1, most: 1, key: streamKey, run: (*executor).xgroups},
+		{op: OpXConsumers, name: "xinfo|consumers", level: collectionLevel, class: classRead, least: 3, most: 3, key: streamKey, run: (*executor).xconsumers},
 	})
 }
 
@@ -55,10 +59,10 @@ func text(name []byte) string {
 }
 
 // editGroups is editStream for what doesn't change the entries: neither WATCHers of values nor caches are told, but the event is.
-func (m *Machine) editGroups(it *item, key []byte, event string, f func(s *stream.Stream)) *item {
-	it = m.editStream(it, key, "", f)
+func (ex *executor) editGroups(it *item, key []byte, event string, f func(s *stream.Stream)) *item {
+	it = ex.editStream(it, key, "", f)
 	if event != "" {
-		m.st.noted(it, event, ofStreams)
+		ex.st.noted(it, event, store.OfStreams)
 	}
 	return it
 }
@@ -67,14 +71,14 @@ func (m *Machine) editGroups(it *item, key []byte, event string, f func(s *strea
 func groupStart(it *item, arg []byte) (id stream.ID, ok bool) {
 	if string(arg) == "$" {
 		if it != nil {
-			id = it.stream().Last
+			id = it.Stream().Last
 		}
 		return id, true
 	}
 	return stream.ParseID(arg, 0)
 }
 
-func (m *Machine) groupCreate(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) groupCreate(c *Command, it *item, dst []byte) []byte {
 	if it == nil && c.Flags&FlagMake == 0 {
 		return appendError(dst, errNoStream)
 	}
@@ -82,35 +86,35 @@ func (m *Machine) groupCreate(c *Command, it *item, dst []byte) []byte {
 	if !ok {
 		return appendError(dst, errStreamID)
 	}
-	if dst, bad := m.elementTooLarge(it, c.Args[0], c.Args[1:2], dst); bad {
+	if dst, bad := ex.elementTooLarge(it, c.Args[0], c.Args[1:2], dst); bad {
 		return dst
 	}
 	add := func(s *stream.Stream) { s.NewGroup(c.Args[1], last, max(c.Num, -1)) }
 	if it == nil {
-		m.editStream(nil, c.Args[0], "xgroup-create", add)
+		ex.editStream(nil, c.Args[0], "xgroup-create", add)
 		return appendOK(dst)
 	}
-	if _, there := it.stream().Group(c.Args[1]); there {
+	if _, there := it.Stream().Group(c.Args[1]); there {
 		return appendError(dst, "BUSYGROUP Consumer Group name already exists")
 	}
-	m.editGroups(it, c.Args[0], "xgroup-create", add)
+	ex.editGroups(it, c.Args[0], "xgroup-create", add)
 	return appendOK(dst)
 }
 
 // inGroup runs f for a group, which must be there.
-func (m *Machine) inGroup(c *Command, it *item, dst []byte, f func(s *stream.Stream, g stream.Group) []byte) []byte {
+func (ex *executor) inGroup(c *Command, it *item, dst []byte, f func(s *stream.Stream, g stream.Group) []byte) []byte {
 	if it == nil {
 		return appendError(dst, errNoStream)
 	}
-	g, there := it.stream().Group(c.Args[1])
+	g, there := it.Stream().Group(c.Args[1])
 	if !there {
 		return appendNoGroup(dst, c.Args[0], c.Args[1])
 	}
-	return f(it.stream(), g)
+	return f(it.Stream(), g)
 }
 
-func (m *Machine) groupSetID(c *Command, it *item, dst []byte) []byte {
-	return m.inGroup(c, it, dst, func(_ *stream.Stream, g stream.Group) []byte {
+func (ex *executor) groupSetID(c *Command, it *item, dst []byte) []byte {
+	return ex.inGroup(c, it, dst, func(_ *stream.Stream, g stream.Group) []byte {
 		var ok bool
 		switch {
 		case string(c.Args[2]) == "-":
@@ -123,40 +127,40 @@ func (m *Machine) groupSetID(c *Command, it *item, dst []byte) []byte {
 			}
 		}
 		g.Read = max(c.Num, -1)
-		m.editGroups(it, c.Args[0], "xgroup-setid", func(s *stream.Stream) { s.SetGroup(g) })
+		ex.editGroups(it, c.Args[0], "xgroup-setid", func(s *stream.Stream) { s.SetGroup(g) })
 		return appendOK(dst)
 	})
 }
 
-func (m *Machine) groupDestroy(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) groupDestroy(c *Command, it *item, dst []byte) []byte {
 	if it == nil {
 		return appendError(dst, errNoStream)
 	}
-	g, there := it.stream().Group(c.Args[1])
+	g, there := it.Stream().Group(c.Args[1])
 	if there {
-		m.editGroups(it, c.Args[0], "xgroup-destroy", func(s *stream.Stream) { s.RemoveGroup(g) })
+		ex.editGroups(it, c.Args[0], "xgroup-destroy", func(s *stream.Stream) { s.RemoveGroup(g) })
 	}
 	return appendBool(dst, there)
 }
 
-func (m *Machine) groupJoin(c *Command, it *item, dst []byte) []byte {
-	return m.inGroup(c, it, dst, func(s *stream.Stream, g stream.Group) []byte {
+func (ex *executor) groupJoin(c *Command, it *item, dst []byte) []byte {
+	return ex.inGroup(c, it, dst, func(s *stream.Stream, g stream.Group) []byte {
 		if _, there := s.Consumer(&g, c.Args[2]); there {
 			return appendInt(dst, 0)
 		}
-		if dst, bad := m.elementTooLarge(it, c.Args[0], c.Args[2:], dst); bad {
+		if dst, bad := ex.elementTooLarge(it, c.Args[0], c.Args[2:], dst); bad {
 			return dst
 		}
-		m.editGroups(it, c.Args[0], "xgroup-createconsumer", func(s *stream.Stream) { s.NewConsumer(&g, c.Args[2], m.st.nowMillis()) })
+		ex.editGroups(it, c.Args[0], "xgroup-createconsumer", func(s *stream.Stream) { s.NewConsumer(&g, c.Args[2], ex.st.NowMillis()) })
 		return appendInt(dst, 1)
 	})
 }
 
-func (m *Machine) groupLeave(c *Command, it *item, dst []byte) []byte {
-	return m.inGroup(c, it, dst, func(s *stream.Stream, g stream.Group) []byte {
+func (ex *executor) groupLeave(c *Command, it *item, dst []byte) []byte {
+	return ex.inGroup(c, it, dst, func(s *stream.Stream, g stream.Group) []byte {
 		x, there := s.Consumer(&g, c.Args[2])
 		if there {
-			m.editGroups(it, c.Args[0], "xgroup-delconsumer", func(s *stream.Stream) { s.RemoveConsumer(&g, x) })
+			ex.editGroups(it, c.Args[0], "xgroup-delconsumer", func(s *stream.Stream) { s.RemoveConsumer(&g, x) })
 		}
 		return appendInt(dst, int64(x.Pending))
 	})
@@ -171,20 +175,20 @@ type groupRead struct {
 }
 
 // xreadGroup answers as xread does. More than a reply can have stays for the next time.
-func (m *Machine) xreadGroup(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) xreadGroup(c *Command, _ *item, dst []byte) []byte {
 	name, who := c.Args[0], c.Args[1]
 	n := len(c.Args)/2 - 1
 	all := make([]groupRead, n)
 	for i := range all {
 		r := &all[i]
 		r.key = c.Args[2+i]
-		r.it = m.st.current(r.key)
+		r.it = ex.st.FindForWrite(r.key)
 		there := false
 		if r.it != nil {
-			if r.it.kind() != collection.KindStream {
+			if r.it.Kind() != collection.KindStream {
 				return appendError(dst, errWrongType)
 			}
-			_, there = r.it.stream().Group(name)
+			_, there = r.it.Stream().Group(name)
 		}
 		if !there {
 			return appendErrorf(dst, "NOGROUP No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option", text(r.key), text(name))
@@ -202,12 +206,12 @@ func (m *Machine) xreadGroup(c *Command, _ *item, dst []byte) []byte {
 			r.fresh = r.after == stream.MaxID // as in Redis
 		}
 	}
-	if dst, bad := m.elementTooLarge(all[0].it, nil, c.Args[1:2], dst); bad {
+	if dst, bad := ex.elementTooLarge(all[0].it, nil, c.Args[1:2], dst); bad {
 		return dst
 	}
 	found, parts := 0, []byte(nil)
 	for _, r := range all {
-		s := r.it.stream()
+		s := r.it.Stream()
 		g, _ := s.Group(name)
 		if r.fresh {
 			if !g.Last.Less(s.Last) {
@@ -217,15 +221,15 @@ func (m *Machine) xreadGroup(c *Command, _ *item, dst []byte) []byte {
 				continue
 			}
 		}
-		p := &page{count: c.Num, most: m.maxReply() - len(parts)}
+		p := &page{count: c.Num, most: ex.maxReply() - len(parts)}
 		if p.most <= 0 {
 			break
 		}
-		event, now := "", m.st.nowMillis()
+		event, now := "", ex.st.NowMillis()
 		if _, there := s.Consumer(&g, who); !there {
 			event = "xgroup-createconsumer"
 		}
-		m.editGroups(r.it, r.key, event, func(s *stream.Stream) {
+		ex.editGroups(r.it, r.key, event, func(s *stream.Stream) {
 			x := s.EnsureConsumer(&g, who, now)
 			if r.fresh {
 				deliverNew(s, &g, x, p, now, c.Flags&FlagNoAck == 0)
@@ -299,11 +303,11 @@ func deliverAgain(s *stream.Stream, g *stream.Group, x stream.Consumer, p *page,
 	}
 }
 
-func (m *Machine) xack(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) xack(c *Command, it *item, dst []byte) []byte {
 	var g stream.Group
 	there := false
 	if it != nil {
-		g, there = it.stream().Group(c.Args[1])
+		g, there = it.Stream().Group(c.Args[1])
 	}
 	if !there {
 		return appendInt(dst, 0)
@@ -314,8 +318,8 @@ func (m *Machine) xack(c *Command, it *item, dst []byte) []byte {
 	}
 	done := int64(0)
 	for i, id := range ids {
-		if _, has := it.stream().Delivery(g.Number, id); has {
-			m.editGroups(it, c.Args[0], "", func(s *stream.Stream) {
+		if _, has := it.Stream().Delivery(g.Number, id); has {
+			ex.editGroups(it, c.Args[0], "", func(s *stream.Stream) {
 				for _, id := range ids[i:] {
 					if s.Ack(&g, id) {
 						done++
@@ -342,4 +346,32 @@ func (p *page) id(id stream.ID) bool {
 	p.b = appendID(p.b, id)
 	p.n++
 	return p.n != p.count
+}
+
+var addsPending = &growthRule{checkPending, argumentsAsFields}
+
+// checkPending limits an XREADGROUP that delivers new entries which must be acknowledged.
+// Consumers must go on at the limit, but those that never acknowledge must stop somewhere.
+func checkPending(c *Command) memoryCheck {
+	if c.Flags&FlagNoAck == 0 && slices.ContainsFunc(c.Args[len(c.Args)/2+1:], func(id []byte) bool { return string(id) == ">" }) {
+		return checkHardLimit
+	}
+	return checkNothing
+}
+
+var undoXAck = &undoRule{positions: perArgument, deferral: &deferral{count: countXAck, named: true}}
+
+func countXAck(d *store.DeferredRemoval, c *Command, it *item) (n int64, valid bool) {
+	g, known := it.Stream().Group(c.Args[1])
+	if !known {
+		return 0, false
+	}
+	before := len(d.Names)
+	ids, valid := streamIDs(c.Args[2:])
+	for _, id := range ids {
+		if _, there := it.Stream().Delivery(g.Number, id); there {
+			d.Names[fmt.Sprint(g.Number, " ", id)] = struct{}{}
+		}
+	}
+	return int64(len(d.Names) - before), valid
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // Operations on hashes.
@@ -21,7 +22,7 @@ const (
 	OpHLen    Op = 195 // (key)
 	OpHStrlen Op = 196 // (key, field)
 	OpHExists Op = 197 // (key, field)
-	OpHRandom Op = 198 // (key): see Machine.random; num is the count, seq the seed; FlagValues
+	OpHRandom Op = 198 // (key): see executor.random; num is the count, seq the seed; FlagValues
 	OpHScan   Op = 199 // (key, pattern): next cursor, then fields and values; num is the count, seq the cursor
 )
 
@@ -34,63 +35,63 @@ const (
 func init() {
 	register([]operation{
 		{op: OpHSet, name: "hset", level: collectionLevel, class: classWrite, flags: FlagNX, least: 3, most: unbounded, key: hashKey,
-			edits: firstKey, growth: addsArguments, undo: undoPairs, run: (*Machine).hset},
+			edits: firstKey, growth: addsArguments, undo: undoPairs, run: (*executor).hset},
 		{op: OpHDel, name: "hdel", level: collectionLevel, class: classWrite, least: 2, most: unbounded, key: hashKey, frees: true,
-			edits: firstKey, growth: addsNothing, undo: undoArguments, traits: neverRefused, run: (*Machine).hdel},
+			edits: firstKey, growth: addsNothing, undo: undoArguments, traits: neverRefused, run: (*executor).hdel},
 		{op: OpHIncrBy, name: "hincrby", level: collectionLevel, class: classWrite, least: 2, most: 2, key: hashKey,
-			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*Machine).hincr},
+			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*executor).hincr},
 		{op: OpHIncrByFloat, name: "hincrbyfloat", level: collectionLevel, class: classWrite, least: 3, most: 3, key: hashKey,
-			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*Machine).hincrFloat},
-		{op: OpHGet, name: "hget", level: collectionLevel, class: classRead, least: 2, most: 2, key: hashKey, run: (*Machine).hget},
-		{op: OpHMGet, name: "hmget", level: collectionLevel, class: classRead, least: 2, most: unbounded, key: hashKey, run: (*Machine).hmget},
-		{op: OpHAll, name: "hgetall", level: collectionLevel, class: classRead, flags: FlagNames | FlagValues, least: 1, most: 1, key: hashKey, run: (*Machine).hall},
+			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*executor).hincrFloat},
+		{op: OpHGet, name: "hget", level: collectionLevel, class: classRead, least: 2, most: 2, key: hashKey, run: (*executor).hget},
+		{op: OpHMGet, name: "hmget", level: collectionLevel, class: classRead, least: 2, most: unbounded, key: hashKey, run: (*executor).hmget},
+		{op: OpHAll, name: "hgetall", level: collectionLevel, class: classRead, flags: FlagNames | FlagValues, least: 1, most: 1, key: hashKey, run: (*executor).hall},
 		{op: OpHLen, name: "hlen", level: collectionLevel, class: classRead, least: 1, most: 1, key: hashKey,
-			traits: neverRefused, run: (*Machine).hlen},
-		{op: OpHStrlen, name: "hstrlen", level: collectionLevel, class: classRead, least: 2, most: 2, key: hashKey, run: (*Machine).hstrlen},
-		{op: OpHExists, name: "hexists", level: collectionLevel, class: classRead, least: 2, most: 2, key: hashKey, run: (*Machine).hexists},
+			traits: neverRefused, run: (*executor).hlen},
+		{op: OpHStrlen, name: "hstrlen", level: collectionLevel, class: classRead, least: 2, most: 2, key: hashKey, run: (*executor).hstrlen},
+		{op: OpHExists, name: "hexists", level: collectionLevel, class: classRead, least: 2, most: 2, key: hashKey, run: (*executor).hexists},
 		{op: OpHRandom, name: "hrandfield", level: collectionLevel, class: classRead, flags: FlagValues, least: 1, most: 1, key: hashKey,
-			traits: seedInSeq, run: (*Machine).hrandfield},
-		{op: OpHScan, name: "hscan", level: collectionLevel, class: classRead, least: 1, most: 2, key: hashKey, run: (*Machine).hscan},
+			traits: seedInSeq, run: (*executor).hrandfield},
+		{op: OpHScan, name: "hscan", level: collectionLevel, class: classRead, least: 1, most: 2, key: hashKey, run: (*executor).hscan},
 	})
 }
 
-func (m *Machine) hlen(_ *Command, it *item, dst []byte) []byte {
-	return appendInt(dst, int64(it.dict().Len()))
+func (ex *executor) hlen(_ *Command, it *item, dst []byte) []byte {
+	return appendInt(dst, int64(it.Dict().Len()))
 }
 
-func (m *Machine) hstrlen(c *Command, it *item, dst []byte) []byte {
-	value, _ := it.dict().Get(c.Args[1])
+func (ex *executor) hstrlen(c *Command, it *item, dst []byte) []byte {
+	value, _ := it.Dict().Get(c.Args[1])
 	return appendInt(dst, int64(len(value)))
 }
 
-func (m *Machine) hexists(c *Command, it *item, dst []byte) []byte {
-	_, ok := it.dict().Get(c.Args[1])
+func (ex *executor) hexists(c *Command, it *item, dst []byte) []byte {
+	_, ok := it.Dict().Get(c.Args[1])
 	return appendBool(dst, ok)
 }
 
-func (m *Machine) hrandfield(c *Command, it *item, dst []byte) []byte {
-	return m.random(c, it.dict(), dst)
+func (ex *executor) hrandfield(c *Command, it *item, dst []byte) []byte {
+	return ex.random(c, it.Dict(), dst)
 }
 
-func (m *Machine) hscan(c *Command, it *item, dst []byte) []byte {
-	return m.page(c, it.dict(), dst)
+func (ex *executor) hscan(c *Command, it *item, dst []byte) []byte {
+	return ex.page(c, it.Dict(), dst)
 }
 
-func (m *Machine) hset(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) hset(c *Command, it *item, dst []byte) []byte {
 	pairs := c.Args[1:]
 	if len(pairs)%2 != 0 || c.Flags&FlagNX != 0 && len(pairs) != 2 {
 		return appendError(dst, "ERR wrong number of arguments for 'hset' command")
 	}
-	if dst, bad := m.elementTooLarge(it, c.Args[0], pairs, dst); bad {
+	if dst, bad := ex.elementTooLarge(it, c.Args[0], pairs, dst); bad {
 		return dst
 	}
 	if c.Flags&FlagNX != 0 {
-		if _, there := it.dict().Get(pairs[0]); there {
+		if _, there := it.Dict().Get(pairs[0]); there {
 			return appendInt(dst, 0)
 		}
 	}
 	var added int64
-	m.st.edit(it, c.Args[0], collection.KindHash, "hset", ofHashes, func(x *collection.Content) {
+	ex.st.Edit(it, c.Args[0], collection.KindHash, "hset", store.OfHashes, func(x *collection.Content) {
 		d := collection.Dict{Content: x}
 		added = d.Fill(pairs)
 		for i := 0; i < len(pairs); i += 2 {
@@ -100,13 +101,13 @@ func (m *Machine) hset(c *Command, it *item, dst []byte) []byte {
 	return appendInt(dst, added)
 }
 
-func (m *Machine) hdel(c *Command, it *item, dst []byte) []byte {
-	return m.dictRemove(c, it, "hdel", ofHashes, dst)
+func (ex *executor) hdel(c *Command, it *item, dst []byte) []byte {
+	return ex.dictRemove(c, it, "hdel", store.OfHashes, dst)
 }
 
 // dictRemove removes names from a collection and answers how many there were.
-func (m *Machine) dictRemove(c *Command, it *item, event string, class byte, dst []byte) []byte {
-	d, removed := it.dict(), int64(0)
+func (ex *executor) dictRemove(c *Command, it *item, event string, class byte, dst []byte) []byte {
+	d, removed := it.Dict(), int64(0)
 	for _, name := range c.Args[1:] {
 		if _, there := d.Get(name); there {
 			removed = 1
@@ -117,7 +118,7 @@ func (m *Machine) dictRemove(c *Command, it *item, event string, class byte, dst
 		return appendInt(dst, 0)
 	}
 	removed = 0
-	m.st.edit(it, c.Args[0], it.kind(), event, class, func(x *collection.Content) {
+	ex.st.Edit(it, c.Args[0], it.Kind(), event, class, func(x *collection.Content) {
 		for _, name := range c.Args[1:] {
 			if !x.Empty() && (collection.Dict{Content: x}).Remove(name) {
 				removed++
@@ -127,9 +128,9 @@ func (m *Machine) dictRemove(c *Command, it *item, event string, class byte, dst
 	return appendInt(dst, removed)
 }
 
-func (m *Machine) hincr(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) hincr(c *Command, it *item, dst []byte) []byte {
 	old := int64(0)
-	if value, there := it.dict().Get(c.Args[1]); there {
+	if value, there := it.Dict().Get(c.Args[1]); there {
 		var ok bool
 		if old, ok = codec.ParseInteger(value); !ok {
 			return appendError(dst, "ERR hash value is not an integer")
@@ -138,16 +139,16 @@ func (m *Machine) hincr(c *Command, it *item, dst []byte) []byte {
 	if c.Num > 0 && old > math.MaxInt64-c.Num || c.Num < 0 && old < math.MinInt64-c.Num {
 		return appendError(dst, errOverflow)
 	}
-	if dst, bad := m.elementTooLarge(it, c.Args[0], c.Args[1:], dst); bad {
+	if dst, bad := ex.elementTooLarge(it, c.Args[0], c.Args[1:], dst); bad {
 		return dst
 	}
 	value := strconv.AppendInt(nil, old+c.Num, 10)
-	m.st.edit(it, c.Args[0], collection.KindHash, "hincrby", ofHashes, func(x *collection.Content) { collection.Dict{Content: x}.Fill([][]byte{c.Args[1], value}) })
+	ex.st.Edit(it, c.Args[0], collection.KindHash, "hincrby", store.OfHashes, func(x *collection.Content) { collection.Dict{Content: x}.Fill([][]byte{c.Args[1], value}) })
 	return appendInt(dst, old+c.Num)
 }
 
-func (m *Machine) hincrFloat(c *Command, it *item, dst []byte) []byte {
-	old, there := it.dict().Get(c.Args[1])
+func (ex *executor) hincrFloat(c *Command, it *item, dst []byte) []byte {
+	old, there := it.Dict().Get(c.Args[1])
 	if !there {
 		old = []byte("0")
 	}
@@ -161,29 +162,29 @@ func (m *Machine) hincrFloat(c *Command, it *item, dst []byte) []byte {
 	if fault != "" {
 		return appendError(dst, fault)
 	}
-	if dst, bad := m.elementTooLarge(it, c.Args[0], c.Args[1:], dst); bad {
+	if dst, bad := ex.elementTooLarge(it, c.Args[0], c.Args[1:], dst); bad {
 		return dst
 	}
-	m.st.edit(it, c.Args[0], collection.KindHash, "hincrbyfloat", ofHashes, func(x *collection.Content) { collection.Dict{Content: x}.Fill([][]byte{c.Args[1], value}) })
+	ex.st.Edit(it, c.Args[0], collection.KindHash, "hincrbyfloat", store.OfHashes, func(x *collection.Content) { collection.Dict{Content: x}.Fill([][]byte{c.Args[1], value}) })
 	return appendBytes(dst, value)
 }
 
-func (m *Machine) hget(c *Command, it *item, dst []byte) []byte {
-	value, there := it.dict().Get(c.Args[1])
+func (ex *executor) hget(c *Command, it *item, dst []byte) []byte {
+	value, there := it.Dict().Get(c.Args[1])
 	if !there {
 		return appendNil(dst)
 	}
 	return appendBytes(dst, value)
 }
 
-func (m *Machine) hmget(c *Command, it *item, dst []byte) []byte {
-	d, size := it.dict(), 0
+func (ex *executor) hmget(c *Command, it *item, dst []byte) []byte {
+	d, size := it.Dict(), 0
 	for _, name := range c.Args[1:] {
 		value, _ := d.Get(name)
 		size += len(value)
 	}
-	if size > m.maxReply() {
-		return m.refuse(dst, "ERR the values of these fields are %d bytes, a reply can have %d", size, m.maxReply())
+	if size > ex.maxReply() {
+		return ex.refuse(dst, "ERR the values of these fields are %d bytes, a reply can have %d", size, ex.maxReply())
 	}
 	dst = appendArray(reserve(dst, int64(size+elementHead*len(c.Args))), len(c.Args)-1)
 	for _, name := range c.Args[1:] {
@@ -196,10 +197,10 @@ func (m *Machine) hmget(c *Command, it *item, dst []byte) []byte {
 	return dst
 }
 
-func (m *Machine) hall(c *Command, it *item, dst []byte) []byte {
-	d := it.dict()
-	if d.Bytes() > int64(m.maxReply()) {
-		return m.refuse(dst, "ERR the hash has %d bytes, a reply can have %d; use HSCAN", d.Bytes(), m.maxReply())
+func (ex *executor) hall(c *Command, it *item, dst []byte) []byte {
+	d := it.Dict()
+	if d.Bytes() > int64(ex.maxReply()) {
+		return ex.refuse(dst, "ERR the hash has %d bytes, a reply can have %d; use HSCAN", d.Bytes(), ex.maxReply())
 	}
 	each := 0
 	for _, f := range []Flags{FlagNames, FlagValues} {
@@ -231,21 +232,4 @@ func (m *Machine) hall(c *Command, it *item, dst []byte) []byte {
 		return true
 	})
 	return dst
-}
-
-// dict is what the item holds, for reading; nothing if it is nil.
-func (it *item) dict() collection.Dict {
-	c := it.dictContent()
-	return collection.Dict{Content: &c}
-}
-
-// dictContent keeps dict small enough to be inlined, so that the content stays on the stack.
-//
-//go:noinline
-func (it *item) dictContent() collection.Content {
-	c := it.content()
-	if r, ok := c.Large.(*collection.Ranked); ok {
-		c.Large = &r.Fields // of a sorted set, names and scores
-	}
-	return c
 }

@@ -133,36 +133,12 @@ func (s *state) check(t interface {
 	if len(s.ready) > 0 {
 		t.Fatalf("%v is left to be done by the next entry, of which a snapshot knows nothing", s.ready)
 	}
-	if s.number != 0 {
-		t.Fatalf("database %d is still selected", s.number)
+	if s.selected() != 0 {
+		t.Fatalf("database %d is still selected", s.selected())
 	}
-	s.eachDatabase(func() {
-		if s.keys.count != s.tree.Len() {
-			t.Fatalf("%d keys, %d in the tree", s.keys.count, s.tree.Len())
-		}
-		s.keys.check(t)
-		size, timed, last := int64(0), 0, ""
-		s.tree.Scan(func(it *item) bool {
-			if s.keys.get([]byte(it.key())) != it {
-				t.Fatalf("key %q: map and tree differ", it.key())
-			}
-			if last >= it.key() && last != "" {
-				t.Fatalf("key %q after %q", it.key(), last)
-			}
-			last = it.key()
-			size += int64(len(it.key())) + it.size()
-			if it.deadline != 0 {
-				timed++
-				if got, ok := s.timers.Get(it); !ok || got != it {
-					t.Fatalf("key %q: no timer", it.key())
-				}
-			}
-			return true
-		})
-		if size != s.bytes || timed != s.timers.Len() {
-			t.Fatalf("%d bytes, counted %d; %d timers, counted %d", size, s.bytes, s.timers.Len(), timed)
-		}
-	})
+	if err := s.Check(); err != nil {
+		t.Fatalf("%v", err)
+	}
 	n := 0
 	var older *session
 	for e := s.oldest; e != nil; older, e = e, e.newer {
@@ -246,7 +222,7 @@ func rigAt(t testing.TB, level int64) *rig {
 // newLevelled is a machine at the newest level.
 func newLevelled() *Machine {
 	m := New(DefaultLimits())
-	m.st.level = level
+	m.st.setLevel(level)
 	return m
 }
 

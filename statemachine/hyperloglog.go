@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
 	"github.com/raftkv/raftkv/statemachine/internal/hll"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // Operations on HyperLogLogs, which are strings.
@@ -17,23 +18,23 @@ const (
 func init() {
 	register([]operation{
 		{op: OpPFAdd, name: "pfadd", level: 5, class: classWrite, least: 1, most: unbounded, key: stringKey,
-			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*Machine).pfadd},
+			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*executor).pfadd},
 		{op: OpPFMerge, name: "pfmerge", level: 5, class: classWrite, least: 1, most: unbounded, key: stringKey, strings: sourceKeys,
-			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*Machine).pfmerge},
-		{op: OpPFCount, name: "pfcount", level: 5, class: classRead, least: 1, most: unbounded, key: stringKey, strings: sourceKeys, run: (*Machine).pfcount},
+			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*executor).pfmerge},
+		{op: OpPFCount, name: "pfcount", level: 5, class: classRead, least: 1, most: unbounded, key: stringKey, strings: sourceKeys, run: (*executor).pfcount},
 	})
 }
 
-func (m *Machine) pfadd(c *Command, it *item, dst []byte) []byte {
-	if hll.IsDense(it.content(), it.size()) && m.st.limits.ValueBytes >= hll.DenseBytes {
-		value, changed := hll.AddDense(it.content(), c.Args[1:])
+func (ex *executor) pfadd(c *Command, it *item, dst []byte) []byte {
+	if hll.IsDense(it.Content(), it.Size()) && ex.st.limits.ValueBytes >= hll.DenseBytes {
+		value, changed := hll.AddDense(it.Content(), c.Args[1:])
 		if changed > 0 {
 			// From cluster version 5, overwrite uses only the length of the range, to account for the copied pages.
-			m.st.overwrite(it, nil, value, "pfadd", byteRange{0, min((changed-1)*collection.PageBytes, hll.DenseBytes)})
+			ex.st.Overwrite(it, nil, value, "pfadd", store.ByteRange{0, min((changed-1)*collection.PageBytes, hll.DenseBytes)})
 		}
 		return appendBool(dst, changed > 0)
 	}
-	value, err := hll.Add(it.hll(), c.Args[1:])
+	value, err := hll.Add(hllOf(it), c.Args[1:])
 	switch {
 	case err != nil:
 		return appendError(dst, hllFault(err))
@@ -42,71 +43,42 @@ func (m *Machine) pfadd(c *Command, it *item, dst []byte) []byte {
 	case value == nil:
 		value = []byte(hll.Empty)
 	}
-	if dst, bad := m.storeHLL(it, c.Args[0], value, dst); bad {
+	if dst, bad := ex.storeHLL(it, c.Args[0], value, dst); bad {
 		return dst
 	}
 	return appendInt(dst, 1)
 }
 
-func (m *Machine) pfmerge(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) pfmerge(c *Command, it *item, dst []byte) []byte {
 	var u hll.Union
-	if fault := m.mergeHLLs(&u, c.Args); fault != "" {
+	if fault := ex.mergeHLLs(&u, c.Args); fault != "" {
 		return appendError(dst, fault)
 	}
-	if dst, bad := m.storeHLL(it, c.Args[0], u.Encode(it.hll()), dst); bad {
+	if dst, bad := ex.storeHLL(it, c.Args[0], u.Encode(hllOf(it)), dst); bad {
 		return dst
 	}
 	return appendOK(dst)
 }
 
 // pfcount is a read, so unlike Redis it cannot cache the count in the value. Each node caches it in memory.
-func (m *Machine) pfcount(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) pfcount(c *Command, it *item, dst []byte) []byte {
 	if len(c.Args) > 1 {
-		return m.countUnion(c, dst)
+		return ex.countUnion(c, dst)
 	}
 	// Cached or not, the charge must be the same on all nodes.
-	if fault := m.goThrough(hllSteps); fault != "" {
+	if fault := ex.goThrough(hllSteps); fault != "" {
 		return appendError(dst, fault)
 	}
-	count, err := m.counts.of(it)
+	count, err := ex.counts.of(it)
 	if err != nil {
 		return appendError(dst, hllFault(err))
 	}
 	return appendInt(dst, count)
 }
 
-// hllCounts caches the counts of sparse HyperLogLogs by value. A dense one is a LongString, and carries its own.
-type hllCounts struct {
-	byValue map[string]int64
-	bytes   int
-}
-
-const maxHLLCountBytes = 512 << 10
-
-func (h *hllCounts) of(it *item) (count int64, err error) {
-	if l := it.long(); l != nil {
-		if l.Cardinality == 0 {
-			l.Cardinality, err = hll.Count(it.value())
-		}
-		return l.Cardinality, err
-	}
-	value := it.hll()
-	if count, ok := h.byValue[string(value)]; ok {
-		return count, nil
-	}
-	if count, err = hll.Count(value); err != nil {
-		return 0, err
-	}
-	if h.bytes += len(value) + fieldFootprint; h.byValue == nil || h.bytes > maxHLLCountBytes {
-		*h = hllCounts{byValue: make(map[string]int64)}
-	}
-	h.byValue[string(value)] = count
-	return count, nil
-}
-
-func (m *Machine) countUnion(c *Command, dst []byte) []byte {
+func (ex *executor) countUnion(c *Command, dst []byte) []byte {
 	var u hll.Union
-	if fault := m.mergeHLLs(&u, c.Args); fault != "" {
+	if fault := ex.mergeHLLs(&u, c.Args); fault != "" {
 		return appendError(dst, fault)
 	}
 	return appendInt(dst, u.Count())
@@ -115,17 +87,17 @@ func (m *Machine) countUnion(c *Command, dst []byte) []byte {
 // hllSteps is the work of decoding one HyperLogLog, in the unit of goThrough.
 const hllSteps = 32
 
-func (m *Machine) mergeHLLs(u *hll.Union, keys [][]byte) (fault string) {
-	if fault := m.goThrough(int64(len(keys)) * hllSteps); fault != "" {
+func (ex *executor) mergeHLLs(u *hll.Union, keys [][]byte) (fault string) {
+	if fault := ex.goThrough(int64(len(keys)) * hllSteps); fault != "" {
 		return fault
 	}
 	for i, key := range keys {
-		find := m.findCounted
+		find := ex.findCounted
 		if i == 0 { // dispatch has counted it
-			find = m.st.find
+			find = ex.st.Find
 		}
 		if it, live := find(key); live {
-			if err := u.Merge(it.value()); err != nil {
+			if err := u.Merge(it.Value()); err != nil {
 				return hllFault(err)
 			}
 		}
@@ -134,24 +106,16 @@ func (m *Machine) mergeHLLs(u *hll.Union, keys [][]byte) (fault string) {
 }
 
 // storeHLL replaces the value and keeps the TTL. If a limit refuses that, it appends the error.
-func (m *Machine) storeHLL(it *item, key, value, dst []byte) (out []byte, bad bool) {
-	if dst, bad := m.elementTooLarge(it, key, [][]byte{value}, dst); bad {
+func (ex *executor) storeHLL(it *item, key, value, dst []byte) (out []byte, bad bool) {
+	if dst, bad := ex.elementTooLarge(it, key, [][]byte{value}, dst); bad {
 		return dst, true
 	}
 	var deadline int64
 	if it != nil {
-		deadline = it.deadline
+		deadline = it.Deadline()
 	}
-	m.st.store(it, key, value, deadline, "pfadd")
+	ex.st.SetString(it, key, value, deadline, "pfadd")
 	return dst, false
-}
-
-// hll returns the item's string, or an empty HyperLogLog if it is nil.
-func (it *item) hll() []byte {
-	if it == nil {
-		return []byte(hll.Empty)
-	}
-	return it.value()
 }
 
 func hllFault(err error) string {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // Operations on keys of any kind.
@@ -17,81 +18,80 @@ const (
 func init() {
 	register([]operation{
 		{op: OpDel, name: "del", level: 1, class: classWrite, least: 1, most: unbounded, frees: true,
-			edits: noKeys, growth: addsNothing, undo: undoFree, traits: neverRefused | ignoresElements, run: (*Machine).del},
+			edits: noKeys, growth: addsNothing, undo: undoFree, traits: neverRefused | ignoresElements, run: (*executor).del},
 		{op: OpDelV, name: "delv", level: 1, class: classWrite, least: 1, most: 1, frees: true,
-			edits: noKeys, growth: addsNothing, undo: undoKey, traits: neverRefused, run: (*Machine).delVersion},
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: neverRefused, run: (*executor).delVersion},
 		{op: OpRename, name: "rename", level: 1, class: classWrite, flags: FlagNX, least: 2, most: 2,
-			edits: noKeys, growth: addsNothing, undo: undoRename, run: (*Machine).rename},
+			edits: noKeys, growth: addsNothing, undo: undoRename, run: (*executor).rename},
 		{op: OpCopy, name: "copy", level: 1, class: classWrite, flags: FlagReplace | FlagToDB, needs: copyNeeds, least: 2, most: 2,
-			edits: noKeys, growth: adds(copyGrowth), undo: undoKey, run: (*Machine).copyKey},
+			edits: noKeys, growth: adds(copyGrowth), undo: undoKey, run: (*executor).copyKey},
 		{op: OpFlush, name: "flushall", level: 1, class: classWrite, frees: true,
-			edits: noKeys, growth: addsNothing, undo: undoFree, traits: neverRefused, run: (*Machine).flush},
+			edits: noKeys, growth: addsNothing, undo: undoFree, traits: neverRefused, run: (*executor).flush},
 		{op: OpExists, name: "exists", level: 1, class: classRead, least: 1, most: unbounded,
-			traits: neverRefused | ignoresElements, run: (*Machine).exists},
+			traits: neverRefused | ignoresElements, run: (*executor).exists},
 		{op: OpDBSize, name: "dbsize", level: 1, class: classRead,
-			traits: neverRefused, run: (*Machine).dbSize},
+			traits: neverRefused, run: (*executor).dbSize},
 		{op: OpEncoding, name: "object|encoding", level: 1, class: classRead, least: 1, most: 1, key: anyKey,
-			traits: noTouch, run: (*Machine).encoding},
+			traits: noTouch, run: (*executor).encoding},
 		{op: OpMemory, name: "memory|usage", level: 1, class: classRead, least: 1, most: 1, key: anyKey,
-			traits: noTouch | noStats, run: (*Machine).memoryUsage},
-		{op: OpWhole, name: "raft|value", level: collectionLevel, class: classRead, least: 1, most: 1, run: (*Machine).whole},
+			traits: noTouch | noStats, run: (*executor).memoryUsage},
+		{op: OpWhole, name: "raft|value", level: collectionLevel, class: classRead, least: 1, most: 1, control: (*Machine).whole},
 	})
 }
 
-func (m *Machine) del(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) del(c *Command, _ *item, dst []byte) []byte {
 	n := int64(0)
 	for _, key := range c.Args {
-		if it := m.st.current(key); it != nil {
-			m.st.saveDeleted(it)
-			m.st.removeSaved(it, "del", ofAny)
+		if it := ex.st.FindForWrite(key); it != nil {
+			ex.st.Delete(it)
 			n++
 		}
 	}
 	return appendInt(dst, n)
 }
 
-func (m *Machine) delVersion(c *Command, _ *item, dst []byte) []byte {
-	return m.delIf(c, dst, func(it *item) bool { return m.st.version(it) == c.Seq })
+func (ex *executor) delVersion(c *Command, _ *item, dst []byte) []byte {
+	return ex.delIf(c, dst, func(it *item) bool { return ex.st.VersionOf(it) == c.Seq })
 }
 
 // delIf removes a key that is there and meets the condition, and answers how many that were.
-func (m *Machine) delIf(c *Command, dst []byte, condition func(*item) bool) []byte {
-	it := m.st.current(c.Args[0])
+func (ex *executor) delIf(c *Command, dst []byte, condition func(*item) bool) []byte {
+	it := ex.st.FindForWrite(c.Args[0])
 	if it == nil || !condition(it) {
 		return appendInt(dst, 0)
 	}
-	m.st.remove(it, "del", ofAny)
+	ex.st.Remove(it, "del", store.OfAny)
 	return appendInt(dst, 1)
 }
 
-func (m *Machine) flush(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) flush(c *Command, _ *item, dst []byte) []byte {
 	if c.Num == FlushAll {
-		m.st.eachDatabase(m.st.flush)
+		ex.st.EachDatabase(ex.st.Flush)
 	} else {
-		m.st.flush()
+		ex.st.Flush()
 	}
 	return appendOK(dst)
 }
 
-func (m *Machine) exists(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) exists(c *Command, _ *item, dst []byte) []byte {
 	n := int64(0)
 	for _, key := range c.Args {
-		if _, live := m.findCounted(key); live {
+		if _, live := ex.findCounted(key); live {
 			n++
 		}
 	}
 	return appendInt(dst, n)
 }
 
-func (m *Machine) dbSize(_ *Command, _ *item, dst []byte) []byte {
-	return appendInt(dst, int64(m.st.size()))
+func (ex *executor) dbSize(_ *Command, _ *item, dst []byte) []byte {
+	return appendInt(dst, int64(ex.st.Count()))
 }
 
 // rename moves value and deadline to another key. With FlagNX it answers 1, or 0
 // if that key is there, else OK.
-func (m *Machine) rename(c *Command, _ *item, dst []byte) []byte {
-	s, from, to := m.st, c.Args[0], c.Args[1]
-	it := s.current(from)
+func (ex *executor) rename(c *Command, _ *item, dst []byte) []byte {
+	s, from, to := ex.st, c.Args[0], c.Args[1]
+	it := s.FindForWrite(from)
 	if it == nil {
 		return appendError(dst, "ERR no such key")
 	}
@@ -102,17 +102,17 @@ func (m *Machine) rename(c *Command, _ *item, dst []byte) []byte {
 		}
 		return appendOK(dst)
 	}
-	if dst, bad := m.tooLarge(to, 0, dst); bad {
+	if dst, bad := ex.tooLarge(to, 0, dst); bad {
 		return dst
 	}
-	there := s.current(to)
+	there := s.FindForWrite(to)
 	if there != nil && nx {
 		return appendInt(dst, 0)
 	}
-	it.settle() // the other item is another version
-	value, deadline := it.content(), it.deadline
-	s.remove(it, "rename_from", ofAny)
-	s.put(there, to, value, deadline, "rename_to", ofAny)
+	it.Settle() // the other item is another version
+	value, deadline := it.Content(), it.Deadline()
+	s.Remove(it, "rename_from", store.OfAny)
+	s.Put(there, to, value, deadline, "rename_to", store.OfAny)
 	if nx {
 		return appendInt(dst, 1)
 	}
@@ -127,31 +127,31 @@ func copyNeeds(c *Command) uint32 {
 }
 
 // copyKey copies value and deadline to another key, which must be missing unless FlagReplace is set.
-func (m *Machine) copyKey(c *Command, _ *item, dst []byte) []byte {
-	s, from, to := m.st, c.Args[0], c.Args[1]
-	db := s.number
+func (ex *executor) copyKey(c *Command, _ *item, dst []byte) []byte {
+	s, from, to := ex.st, c.Args[0], c.Args[1]
+	db := s.selected()
 	if c.Flags&FlagToDB != 0 {
 		if uint64(c.Num) >= MaxDatabases {
 			return appendError(dst, errDBIndex)
 		}
 		db = DB(c.Num)
 	}
-	if db == s.number && string(from) == string(to) {
+	if db == s.selected() && string(from) == string(to) {
 		return appendError(dst, errSameObject)
 	}
-	it := s.current(from)
+	it := s.FindForWrite(from)
 	defer s.use(s.use(db))
-	there := s.current(to)
+	there := s.FindForWrite(to)
 	if it == nil || there != nil && c.Flags&FlagReplace == 0 {
 		return appendInt(dst, 0)
 	}
-	if dst, bad := m.tooLarge(to, 0, dst); bad {
+	if dst, bad := ex.tooLarge(to, 0, dst); bad {
 		return dst
 	}
-	it.settle() // the other item is another version
+	it.Settle() // the other item is another version
 	// Both have the same bytes, which nobody changes. The room behind them stays
 	// that of the first one: APPEND to the second moves it.
-	s.put(there, to, it.content().Clone(), it.deadline, "copy_to", ofAny)
+	s.Put(there, to, it.Content().Clone(), it.Deadline(), "copy_to", store.OfAny)
 	return appendInt(dst, 1)
 }
 
@@ -164,13 +164,13 @@ func (m *Machine) whole(c *Command, _ *item, dst []byte) []byte {
 	from := len(dst)
 	expiries := m.st.fieldExpiries(it)
 	dst = appendArray(dst, 4+min(1, len(expiries)))
-	dst = appendBytes(dst, []byte(it.kind().String()))
-	dst = appendInt(dst, int64(m.st.version(it)))
-	dst = appendInt(dst, m.st.toWall(it.deadline))
+	dst = appendBytes(dst, []byte(it.Kind().String()))
+	dst = appendInt(dst, int64(m.st.VersionOf(it)))
+	dst = appendInt(dst, m.st.toWall(it.Deadline()))
 	all := Command{Args: c.Args}
-	switch it.kind() {
+	switch it.Kind() {
 	case collection.KindString:
-		return appendBytes(dst, it.value())
+		return appendBytes(dst, it.Value())
 	case collection.KindHash:
 		all.Op, all.Flags = OpHAll, FlagNames|FlagValues
 	case collection.KindSet:
@@ -196,16 +196,16 @@ func (m *Machine) whole(c *Command, _ *item, dst []byte) []byte {
 	return dst
 }
 
-func (m *Machine) encoding(_ *Command, it *item, dst []byte) []byte {
+func (ex *executor) encoding(_ *Command, it *item, dst []byte) []byte {
 	switch {
 	case it == nil:
 		return appendNil(dst)
-	case it.kind() != collection.KindString:
-		return appendBytes(dst, it.kind().String()+" "+it.encoding())
-	case it.paged():
+	case it.Kind() != collection.KindString:
+		return appendBytes(dst, it.Kind().String()+" "+collectionEncoding(it))
+	case it.Paged():
 		return appendBytes(dst, "raw")
 	}
-	return appendBytes(dst, encoding(it.value()))
+	return appendBytes(dst, encoding(it.Value()))
 }
 
 // encoding is the name of what Redis keeps such a value as.
@@ -219,23 +219,23 @@ func encoding(value []byte) string {
 	return "raw"
 }
 
-// encoding is the name of what Redis keeps such a collection as.
-func (it *item) encoding() string {
-	switch it.kind() {
+// collectionEncoding returns the encoding that Redis uses for such a collection.
+func collectionEncoding(it *item) string {
+	switch it.Kind() {
 	case collection.KindHash:
-		if it.dict().Form() == collection.FormPacked {
+		if it.Dict().Form() == collection.FormPacked {
 			return "listpack"
 		}
 		return "hashtable"
 	case collection.KindSet:
-		if it.set().Ints() {
+		if it.Set().Ints() {
 			return "intset"
 		}
 		return "hashtable"
 	case collection.KindList:
 		return "quicklist"
 	case collection.KindZSet:
-		if it.dict().Form() == collection.FormPacked {
+		if it.Dict().Form() == collection.FormPacked {
 			return "listpack"
 		}
 		return "skiplist"
@@ -245,11 +245,11 @@ func (it *item) encoding() string {
 	return "unknown"
 }
 
-func (m *Machine) memoryUsage(_ *Command, it *item, dst []byte) []byte {
+func (ex *executor) memoryUsage(_ *Command, it *item, dst []byte) []byte {
 	if it == nil {
 		return appendNil(dst)
 	}
-	return appendInt(dst, it.memory())
+	return appendInt(dst, keyMemory(it))
 }
 
 // What an element of a large collection takes beside its bytes, about, and one of a sorted set on top: see
@@ -259,15 +259,15 @@ const (
 	rankBytes  = 28
 )
 
-// memory is about what the key takes, indexes included. The room behind the value doesn't count:
+// keyMemory is about what the key takes, indexes included. The room behind the value doesn't count:
 // it differs between nodes, and the answer may be kept in a session, which is state.
-func (it *item) memory() int64 {
+func keyMemory(it *item) int64 {
 	const overhead = 64 + 48 + 24 // the item; its places in the map, and in the tree
-	n := int64(len(it.key())) + it.size() + overhead
-	if it.deadline != 0 {
+	n := int64(len(it.Key())) + it.Size() + overhead
+	if it.Deadline() != 0 {
 		n += 24 // its place among the timers
 	}
-	switch l := it.content().Large.(type) {
+	switch l := it.Content().Large.(type) {
 	case *collection.Fields:
 		n += int64(l.Count()) * placeBytes
 	case *collection.Ranked:
@@ -277,18 +277,18 @@ func (it *item) memory() int64 {
 }
 
 // replace stores what a command made of other keys, or removes the key if that is nothing.
-func (m *Machine) replace(key []byte, c collection.Content, event string, class byte, dst []byte) ([]byte, bool) {
-	it := m.st.current(key)
+func (ex *executor) replace(key []byte, c collection.Content, event string, class byte, dst []byte) ([]byte, bool) {
+	it := ex.st.FindForWrite(key)
 	if c.Empty() {
 		if it != nil {
-			m.st.remove(it, "del", ofAny)
+			ex.st.Remove(it, "del", store.OfAny)
 		}
 		return dst, false
 	}
-	if dst, bad := m.elementTooLarge(it, key, nil, dst); bad {
+	if dst, bad := ex.elementTooLarge(it, key, nil, dst); bad {
 		return dst, true
 	}
-	m.st.charge(c.Bytes())
-	m.st.put(it, key, c, 0, event, class)
+	ex.st.Charge(c.Bytes())
+	ex.st.Put(it, key, c, 0, event, class)
 	return dst, false
 }

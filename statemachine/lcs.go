@@ -10,34 +10,34 @@ const maxCells = 16 << 20
 
 func init() {
 	register([]operation{
-		{op: OpLCS, name: "lcs", level: 1, class: classRead, flags: FlagLen | FlagIdx | FlagWithLen, least: 2, most: 2, run: (*Machine).lcs},
+		{op: OpLCS, name: "lcs", level: 1, class: classRead, flags: FlagLen | FlagIdx | FlagWithLen, least: 2, most: 2, run: (*executor).lcs},
 	})
 }
 
 // lcs answers the longest common subsequence of two values as Redis does: the
 // string, its length, or [[[from of a, to], [from of b, to], length]..., length]
 // with the matches from the end to the start.
-func (m *Machine) lcs(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) lcs(c *Command, _ *item, dst []byte) []byte {
 	var a, b []byte
 	for _, key := range c.Args {
-		if it, live := m.findCounted(key); live && it.kind() != collection.KindString {
+		if it, live := ex.findCounted(key); live && it.Kind() != collection.KindString {
 			return appendError(dst, "ERR The specified keys must contain string values")
 		}
 	}
-	if it, live := m.st.find(c.Args[0]); live {
-		a = it.value()
+	if it, live := ex.st.Find(c.Args[0]); live {
+		a = it.Value()
 	}
-	if it, live := m.st.find(c.Args[1]); live {
-		b = it.value()
+	if it, live := ex.st.Find(c.Args[1]); live {
+		b = it.Value()
 	}
 	if c.Flags&FlagLen != 0 && c.Flags&FlagIdx != 0 {
 		return appendError(dst, "ERR If you want both the length and indexes, please just use IDX.")
 	}
 	if int64(len(a)+1)*int64(len(b)+1) > maxCells {
-		return m.refuse(dst, "ERR Insufficient memory, transient memory for LCS exceeds %d cells", maxCells)
+		return ex.refuse(dst, "ERR Insufficient memory, transient memory for LCS exceeds %d cells", maxCells)
 	}
 	width := len(b) + 1
-	m.st.charge(4 * int64((len(a)+1)*width))
+	ex.st.Charge(4 * int64((len(a)+1)*width))
 	if c.Flags&FlagLen != 0 {
 		if len(a) > len(b) {
 			a, b = b, a

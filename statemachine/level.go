@@ -49,7 +49,7 @@ const (
 
 func init() {
 	register([]operation{
-		{op: OpLevel, name: "level", level: 1, class: classPlain, run: (*Machine).raise},
+		{op: OpLevel, name: "level", level: 1, class: classPlain, control: (*Machine).raise},
 	})
 }
 
@@ -122,13 +122,15 @@ func (m *Machine) raise(c *Command, _ *item, dst []byte) []byte {
 	if m.st.level < budgetLevel && c.Num >= budgetLevel {
 		m.st.raiseLimits()
 	}
-	if m.st.level < longStringLevel && c.Num >= longStringLevel {
-		for _, ks := range m.st.databases {
-			ks.rehashLongStrings()
-		}
-	}
-	m.st.level = max(m.st.level, uint32(c.Num))
+	m.st.setLevel(max(m.st.level, uint32(c.Num)))
 	return appendOK(dst)
+}
+
+func (s *state) setLevel(n uint32) {
+	s.level = n
+	if n >= longStringLevel {
+		s.SumLongStrings()
+	}
 }
 
 // flagNeeds returns an operation's needs for a flag that a level added.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // Limits are the cluster settings: whatever Apply consults. They are part of
@@ -23,7 +24,7 @@ type Limits struct {
 
 // Bounds of the format. Settings can't go above them, and a snapshot that does is refused.
 const (
-	maxKeyBytes   = 16 << 20
+	maxKeyBytes   = store.MaxKeyBytes
 	maxSessions   = 1 << 20
 	maxKept       = 1 << 16 // results of one session
 	maxKeptBytes  = 64 << 20
@@ -61,8 +62,8 @@ const largeValueBytes = 32 << 20
 func init() {
 	register([]operation{
 		{op: OpLimit, name: "limit", level: 1, class: classWrite, least: 1, most: 1, noScript: true, needs: limitNeeds,
-			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*Machine).limit},
-		{op: OpLimits, name: "raft|limits", level: budgetLevel, class: classRead, noScript: true, run: (*Machine).listLimits},
+			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*executor).limit},
+		{op: OpLimits, name: "raft|limits", level: budgetLevel, class: classRead, noScript: true, run: (*executor).listLimits},
 	})
 }
 
@@ -135,8 +136,8 @@ func limitNeeds(c *Command) uint32 {
 	return 1
 }
 
-func (m *Machine) limit(c *Command, _ *item, dst []byte) []byte {
-	s := m.st
+func (ex *executor) limit(c *Command, _ *item, dst []byte) []byte {
+	s := ex.st
 	for _, l := range settingsOf(&s.limits, &s.budgets) {
 		if l.Name != string(c.Args[0]) {
 			continue
@@ -153,8 +154,8 @@ func (m *Machine) limit(c *Command, _ *item, dst []byte) []byte {
 	return appendErrorf(dst, "ERR unknown setting %.64q", c.Args[0])
 }
 
-func (m *Machine) listLimits(_ *Command, _ *item, dst []byte) []byte {
-	all := settingsOf(&m.st.limits, new(m.st.budget()))
+func (ex *executor) listLimits(_ *Command, _ *item, dst []byte) []byte {
+	all := settingsOf(&ex.st.limits, new(ex.st.budget()))
 	dst = appendArray(dst, 2*len(all))
 	for _, l := range all {
 		dst = appendInt(appendBytes(dst, l.Name), *l.at)
@@ -163,27 +164,27 @@ func (m *Machine) listLimits(_ *Command, _ *item, dst []byte) []byte {
 }
 
 // tooLarge appends the error of a key or value above its cap. Nothing has changed then.
-func (m *Machine) tooLarge(key []byte, valueBytes int, dst []byte) ([]byte, bool) {
-	l := &m.st.limits
+func (ex *executor) tooLarge(key []byte, valueBytes int, dst []byte) ([]byte, bool) {
+	l := &ex.st.limits
 	if int64(len(key)) > l.KeyBytes {
-		return m.refuse(dst, "ERR key exceeds maximum allowed size (key-bytes %d)", l.KeyBytes), true
+		return ex.refuse(dst, "ERR key exceeds maximum allowed size (key-bytes %d)", l.KeyBytes), true
 	}
 	if int64(valueBytes) > l.ValueBytes {
-		return m.refuse(dst, "ERR string exceeds maximum allowed size (value-bytes %d)", l.ValueBytes), true
+		return ex.refuse(dst, "ERR string exceeds maximum allowed size (value-bytes %d)", l.ValueBytes), true
 	}
 	return dst, false
 }
 
 // elementTooLarge is tooLarge for a key with elements.
-func (m *Machine) elementTooLarge(it *item, key []byte, elements [][]byte, dst []byte) ([]byte, bool) {
+func (ex *executor) elementTooLarge(it *item, key []byte, elements [][]byte, dst []byte) ([]byte, bool) {
 	if it != nil {
 		key = nil // a cap that was lowered since doesn't concern it
 	}
-	if dst, bad := m.tooLarge(key, 0, dst); bad {
+	if dst, bad := ex.tooLarge(key, 0, dst); bad {
 		return dst, true
 	}
 	for _, e := range elements {
-		if dst, bad := m.tooLarge(nil, len(e), dst); bad {
+		if dst, bad := ex.tooLarge(nil, len(e), dst); bad {
 			return dst, true
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // Operations on lists. Those at an end are about the left one without FlagRight.
@@ -35,43 +36,43 @@ const (
 func init() {
 	register([]operation{
 		{op: OpPush, name: "push", level: collectionLevel, class: classWrite, flags: FlagRight | FlagXX | FlagRequeue, needs: requeueLevel, least: 2, most: unbounded, key: listKey,
-			edits: firstKey, growth: pushGrowth, undo: undoEnds, run: (*Machine).push},
+			edits: firstKey, growth: pushGrowth, undo: undoEnds, run: (*executor).push},
 		{op: OpPop, name: "pop", level: collectionLevel, class: classWrite, flags: FlagRight | FlagMany, least: 1, most: 1, key: listKey, frees: true,
-			edits: firstKey, growth: addsNothing, undo: undoEnds, run: (*Machine).pop},
+			edits: firstKey, growth: addsNothing, undo: undoEnds, run: (*executor).pop},
 		{op: OpListMove, name: "lmove", level: collectionLevel, class: classWrite, flags: FlagRight | FlagToRight, least: 2, most: 2, key: listKey,
-			edits: twoKeys, growth: addsArguments, undo: undoEnds, wait: waitForSource, run: (*Machine).listMove},
+			edits: twoKeys, growth: addsArguments, undo: undoEnds, wait: waitForSource, run: (*executor).listMove},
 		{op: OpLSet, name: "lset", level: collectionLevel, class: classWrite, least: 2, most: 2, key: listKey,
-			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*Machine).listSet},
+			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*executor).listSet},
 		{op: OpLInsert, name: "linsert", level: collectionLevel, class: classWrite, flags: FlagRight, least: 3, most: 3, key: listKey,
-			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*Machine).listInsert},
+			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*executor).listInsert},
 		{op: OpLRem, name: "lrem", level: collectionLevel, class: classWrite, least: 2, most: 2, key: listKey, frees: true,
-			edits: firstKey, growth: addsNothing, undo: undoLRem, traits: neverRefused, run: (*Machine).listRemove},
+			edits: firstKey, growth: addsNothing, undo: undoLRem, traits: neverRefused, run: (*executor).listRemove},
 		{op: OpLTrim, name: "ltrim", level: collectionLevel, class: classWrite, least: 1, most: 1, key: listKey, frees: true,
-			edits: firstKey, growth: addsNothing, undo: undoEnds, traits: neverRefused, run: (*Machine).listTrim},
+			edits: firstKey, growth: addsNothing, undo: undoEnds, traits: neverRefused, run: (*executor).listTrim},
 		{op: OpLMPop, name: "lmpop", level: collectionLevel, class: classWrite, flags: FlagRight, least: 1, most: unbounded, frees: true,
-			edits: allKeys, growth: addsNothing, undo: undoEnds, wait: waitForAny(collection.KindList), run: (*Machine).popFirst},
+			edits: allKeys, growth: addsNothing, undo: undoEnds, wait: waitForAny(collection.KindList), run: (*executor).popFirst},
 		{op: OpLLen, name: "llen", level: collectionLevel, class: classRead, least: 1, most: 1, key: listKey,
-			traits: neverRefused | countsElements, run: (*Machine).llen},
-		{op: OpLRange, name: "lrange", level: collectionLevel, class: classRead, least: 1, most: 1, key: listKey, run: (*Machine).lrange},
-		{op: OpLIndex, name: "lindex", level: collectionLevel, class: classRead, least: 1, most: 1, key: listKey, run: (*Machine).lindex},
-		{op: OpLPos, name: "lpos", level: collectionLevel, class: classRead, least: 2, most: 3, key: listKey, run: (*Machine).listFind},
+			traits: neverRefused | countsElements, run: (*executor).llen},
+		{op: OpLRange, name: "lrange", level: collectionLevel, class: classRead, least: 1, most: 1, key: listKey, run: (*executor).lrange},
+		{op: OpLIndex, name: "lindex", level: collectionLevel, class: classRead, least: 1, most: 1, key: listKey, run: (*executor).lindex},
+		{op: OpLPos, name: "lpos", level: collectionLevel, class: classRead, least: 2, most: 3, key: listKey, run: (*executor).listFind},
 	})
 }
 
-func (m *Machine) llen(_ *Command, it *item, dst []byte) []byte {
-	return appendInt(dst, int64(it.list().Len()))
+func (ex *executor) llen(_ *Command, it *item, dst []byte) []byte {
+	return appendInt(dst, int64(it.List().Len()))
 }
 
-func (m *Machine) lrange(c *Command, it *item, dst []byte) []byte {
-	l := it.list()
+func (ex *executor) lrange(c *Command, it *item, dst []byte) []byte {
+	l := it.List()
 	from, to := l.Range(c.Num, int64(c.Seq))
-	dst, _ = m.appendRange(dst, l, from, to, false)
+	dst, _ = ex.appendRange(dst, l, from, to, false)
 	return dst
 }
 
-func (m *Machine) lindex(c *Command, it *item, dst []byte) []byte {
-	if i, ok := it.list().Index(c.Num); ok {
-		return appendBytes(dst, it.list().At(i))
+func (ex *executor) lindex(c *Command, it *item, dst []byte) []byte {
+	if i, ok := it.List().Index(c.Num); ok {
+		return appendBytes(dst, it.List().At(i))
 	}
 	return appendNil(dst)
 }
@@ -83,7 +84,7 @@ func (s *state) pushed(it *item, key []byte, right bool, elements ...[]byte) *it
 	if right {
 		event = "rpush"
 	}
-	return s.edit(it, key, collection.KindList, event, ofLists, func(x *collection.Content) { collection.List{Content: x}.Push(elements, right) })
+	return s.Edit(it, key, collection.KindList, event, store.OfLists, func(x *collection.Content) { collection.List{Content: x}.Push(elements, right) })
 }
 
 // popped removes n elements from an end of a list; there must be so many.
@@ -92,7 +93,7 @@ func (s *state) popped(it *item, key []byte, right bool, n int) {
 	if right {
 		event = "rpop"
 	}
-	s.edit(it, key, collection.KindList, event, ofLists, func(x *collection.Content) {
+	s.Edit(it, key, collection.KindList, event, store.OfLists, func(x *collection.Content) {
 		l := collection.List{Content: x}
 		if from, to := 0, l.Len()-n; right {
 			l.Keep(from, to)
@@ -102,20 +103,20 @@ func (s *state) popped(it *item, key []byte, right bool, n int) {
 	})
 }
 
-func (m *Machine) push(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) push(c *Command, it *item, dst []byte) []byte {
 	if it == nil && c.Flags&FlagXX != 0 {
 		return appendInt(dst, 0)
 	}
-	if dst, bad := m.elementTooLarge(it, c.Args[0], c.Args[1:], dst); bad {
+	if dst, bad := ex.elementTooLarge(it, c.Args[0], c.Args[1:], dst); bad {
 		return dst
 	}
-	it = m.st.pushed(it, c.Args[0], c.Flags&FlagRight != 0, c.Args[1:]...)
-	return appendInt(dst, int64(it.list().Len()))
+	it = ex.st.pushed(it, c.Args[0], c.Flags&FlagRight != 0, c.Args[1:]...)
+	return appendInt(dst, int64(it.List().Len()))
 }
 
 // appendRange appends elements from one to before another, or backwards from the last of them. ok is false if they are too many
 // for a reply, which then is an error.
-func (m *Machine) appendRange(dst []byte, l collection.List, from, to int, backward bool) (out []byte, ok bool) {
+func (ex *executor) appendRange(dst []byte, l collection.List, from, to int, backward bool) (out []byte, ok bool) {
 	start, seq := len(dst), l.Ascend(from)
 	if dst = appendArray(dst, to-from); to == from {
 		return dst, true
@@ -125,11 +126,11 @@ func (m *Machine) appendRange(dst []byte, l collection.List, from, to int, backw
 	}
 	left := to - from
 	if left == l.Len() {
-		dst = reserve(dst, min(l.Bytes()+int64(left), int64(m.maxReply())))
+		dst = reserve(dst, min(l.Bytes()+int64(left), int64(ex.maxReply())))
 	} else if likelyLarge(left, l.Len(), l.Bytes()) {
 		size := 0
 		for i, e := range l.Ascend(from) {
-			if size += len(e) + elementHead; i == to-1 || size > m.maxReply() {
+			if size += len(e) + elementHead; i == to-1 || size > ex.maxReply() {
 				break
 			}
 		}
@@ -140,52 +141,52 @@ func (m *Machine) appendRange(dst []byte, l collection.List, from, to int, backw
 		if left--; left == 0 {
 			break
 		}
-		if len(dst)-start > m.maxReply() {
-			return m.refuse(dst[:start], "ERR these %d elements are more than %d bytes, ask for fewer at once", to-from, m.maxReply()), false
+		if len(dst)-start > ex.maxReply() {
+			return ex.refuse(dst[:start], "ERR these %d elements are more than %d bytes, ask for fewer at once", to-from, ex.maxReply()), false
 		}
 	}
 	return dst, true
 }
 
-func (m *Machine) pop(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) pop(c *Command, it *item, dst []byte) []byte {
 	if it == nil {
 		return appendNil(dst)
 	}
-	l, right := it.list(), c.Flags&FlagRight != 0
+	l, right := it.List(), c.Flags&FlagRight != 0
 	if c.Flags&FlagMany == 0 {
 		dst = appendBytes(dst, l.Outer(right))
-		m.st.popped(it, c.Args[0], right, 1)
+		ex.st.popped(it, c.Args[0], right, 1)
 		return dst
 	}
-	return m.popMany(it, c.Args[0], c.Num, right, dst)
+	return ex.popMany(it, c.Args[0], c.Num, right, dst)
 }
 
 // popMany removes elements and answers them.
-func (m *Machine) popMany(it *item, key []byte, count int64, right bool, dst []byte) []byte {
-	l := it.list()
+func (ex *executor) popMany(it *item, key []byte, count int64, right bool, dst []byte) []byte {
+	l := it.List()
 	n := int(min(max(count, 0), int64(l.Len())))
-	dst, ok := m.appendEnd(dst, l, n, right)
+	dst, ok := ex.appendEnd(dst, l, n, right)
 	if ok && n > 0 {
-		m.st.popped(it, key, right, n)
+		ex.st.popped(it, key, right, n)
 	}
 	return dst
 }
 
 // popFirst pops from the first list that is there.
-func (m *Machine) popFirst(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) popFirst(c *Command, _ *item, dst []byte) []byte {
 	for _, key := range c.Args {
-		it := m.st.current(key)
+		it := ex.st.FindForWrite(key)
 		if it == nil {
 			continue
 		}
-		if it.kind() != collection.KindList {
+		if it.Kind() != collection.KindList {
 			return appendError(dst, errWrongType)
 		}
 		start := len(dst)
 		dst = appendBytes(appendArray(dst, 2), key)
 		at := len(dst)
-		dst = m.popMany(it, key, c.Num, c.Flags&FlagRight != 0, dst)
-		if ResultKind(dst[at]) == ResultError && m.st.level >= rollbackLevel { // older entries keep the error nested
+		dst = ex.popMany(it, key, c.Num, c.Flags&FlagRight != 0, dst)
+		if ResultKind(dst[at]) == ResultError && ex.st.level >= rollbackLevel { // older entries keep the error nested
 			return append(dst[:start], dst[at:]...)
 		}
 		return dst
@@ -194,71 +195,71 @@ func (m *Machine) popFirst(c *Command, _ *item, dst []byte) []byte {
 }
 
 // appendEnd answers n elements from an end on.
-func (m *Machine) appendEnd(dst []byte, l collection.List, n int, right bool) (out []byte, ok bool) {
+func (ex *executor) appendEnd(dst []byte, l collection.List, n int, right bool) (out []byte, ok bool) {
 	if right {
-		return m.appendRange(dst, l, l.Len()-n, l.Len(), true)
+		return ex.appendRange(dst, l, l.Len()-n, l.Len(), true)
 	}
-	return m.appendRange(dst, l, 0, n, false)
+	return ex.appendRange(dst, l, 0, n, false)
 }
 
 // listMove pushes before it pops, as Redis tells it: one list may be both, and isn't empty in between.
-func (m *Machine) listMove(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) listMove(c *Command, it *item, dst []byte) []byte {
 	if it == nil {
 		return appendNil(dst)
 	}
 	from, to := c.Args[0], c.Args[1]
-	there := m.st.current(to)
-	if there != nil && there.kind() != collection.KindList {
+	there := ex.st.FindForWrite(to)
+	if there != nil && there.Kind() != collection.KindList {
 		return appendError(dst, errWrongType)
 	}
-	if dst, bad := m.elementTooLarge(there, to, nil, dst); bad {
+	if dst, bad := ex.elementTooLarge(there, to, nil, dst); bad {
 		return dst
 	}
-	e := it.list().Outer(c.Flags&FlagRight != 0)
+	e := it.List().Outer(c.Flags&FlagRight != 0)
 	dst = appendBytes(dst, e)
-	m.st.pushed(there, to, c.Flags&FlagToRight != 0, codec.BytesOf(e))
-	m.st.popped(it, from, c.Flags&FlagRight != 0, 1)
+	ex.st.pushed(there, to, c.Flags&FlagToRight != 0, codec.BytesOf(e))
+	ex.st.popped(it, from, c.Flags&FlagRight != 0, 1)
 	return dst
 }
 
-func (m *Machine) listSet(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) listSet(c *Command, it *item, dst []byte) []byte {
 	if it == nil {
 		return appendError(dst, "ERR no such key")
 	}
-	i, ok := it.list().Index(c.Num)
+	i, ok := it.List().Index(c.Num)
 	if !ok {
 		return appendError(dst, "ERR index out of range")
 	}
-	if dst, bad := m.elementTooLarge(it, nil, c.Args[1:], dst); bad {
+	if dst, bad := ex.elementTooLarge(it, nil, c.Args[1:], dst); bad {
 		return dst
 	}
-	m.st.edit(it, c.Args[0], collection.KindList, "lset", ofLists, func(x *collection.Content) { collection.List{Content: x}.Set(i, c.Args[1]) })
+	ex.st.Edit(it, c.Args[0], collection.KindList, "lset", store.OfLists, func(x *collection.Content) { collection.List{Content: x}.Set(i, c.Args[1]) })
 	return appendOK(dst)
 }
 
-func (m *Machine) listInsert(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) listInsert(c *Command, it *item, dst []byte) []byte {
 	if it == nil {
 		return appendInt(dst, 0)
 	}
-	if dst, bad := m.elementTooLarge(it, nil, c.Args[2:], dst); bad {
+	if dst, bad := ex.elementTooLarge(it, nil, c.Args[2:], dst); bad {
 		return dst
 	}
-	for i, e := range it.list().Ascend(0) {
-		m.st.charge(visitCost)
+	for i, e := range it.List().Ascend(0) {
+		ex.st.Charge(store.VisitCost)
 		if e != string(c.Args[1]) {
 			continue
 		}
 		if c.Flags&FlagRight != 0 {
 			i++
 		}
-		it = m.st.edit(it, c.Args[0], collection.KindList, "linsert", ofLists, func(x *collection.Content) { collection.List{Content: x}.Splice(i, i, collection.One(c.Args[2])) })
-		return appendInt(dst, int64(it.list().Len()))
+		it = ex.st.Edit(it, c.Args[0], collection.KindList, "linsert", store.OfLists, func(x *collection.Content) { collection.List{Content: x}.Splice(i, i, collection.One(c.Args[2])) })
+		return appendInt(dst, int64(it.List().Len()))
 	}
 	return appendInt(dst, -1)
 }
 
-func (m *Machine) listRemove(c *Command, it *item, dst []byte) []byte {
-	l, most := it.list(), c.Num
+func (ex *executor) listRemove(c *Command, it *item, dst []byte) []byte {
+	l, most := it.List(), c.Num
 	seq := l.Ascend(0)
 	if most < 0 {
 		seq, most = l.Descend(l.Len()-1), -most // the smallest number stays below 0: no bound
@@ -266,7 +267,7 @@ func (m *Machine) listRemove(c *Command, it *item, dst []byte) []byte {
 	removed := int64(0)
 	var parts [][2]int // of the list, which are made anew without the element; those in between stay
 	for i, e := range seq {
-		m.st.charge(visitCost)
+		ex.st.Charge(store.VisitCost)
 		if e != string(c.Args[1]) {
 			continue
 		}
@@ -285,7 +286,7 @@ func (m *Machine) listRemove(c *Command, it *item, dst []byte) []byte {
 	if c.Num >= 0 {
 		slices.Reverse(parts) // from the end on, so that places stay what they are
 	}
-	m.st.edit(it, c.Args[0], collection.KindList, "lrem", ofLists, func(x *collection.Content) {
+	ex.st.Edit(it, c.Args[0], collection.KindList, "lrem", store.OfLists, func(x *collection.Content) {
 		for _, p := range parts {
 			if list := (collection.List{Content: x}); p == [2]int{0, 1} {
 				list.Keep(1, list.Len())
@@ -309,17 +310,17 @@ func (m *Machine) listRemove(c *Command, it *item, dst []byte) []byte {
 // closeBy is how many elements lie between two parts of a list at least that LREM makes anew.
 const closeBy = 64
 
-func (m *Machine) listTrim(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) listTrim(c *Command, it *item, dst []byte) []byte {
 	if it != nil {
-		from, to := it.list().Range(c.Num, int64(c.Seq))
-		m.st.edit(it, c.Args[0], collection.KindList, "ltrim", ofLists, func(x *collection.Content) { collection.List{Content: x}.Keep(from, to) })
+		from, to := it.List().Range(c.Num, int64(c.Seq))
+		ex.st.Edit(it, c.Args[0], collection.KindList, "ltrim", store.OfLists, func(x *collection.Content) { collection.List{Content: x}.Keep(from, to) })
 	}
 	return appendOK(dst)
 }
 
 // listFind answers where an element is.
-func (m *Machine) listFind(c *Command, it *item, dst []byte) []byte {
-	l, rank, most, many := it.list(), c.Num, int64(1), len(c.Args) == 3
+func (ex *executor) listFind(c *Command, it *item, dst []byte) []byte {
+	l, rank, most, many := it.List(), c.Num, int64(1), len(c.Args) == 3
 	if many {
 		var ok bool
 		if most, ok = codec.ParseInteger(c.Args[2]); !ok || most < 0 {
@@ -335,7 +336,7 @@ func (m *Machine) listFind(c *Command, it *item, dst []byte) []byte {
 	var places []int
 	looked := uint64(0)
 	for i, e := range seq {
-		m.st.charge(visitCost)
+		ex.st.Charge(store.VisitCost)
 		if e == string(c.Args[1]) {
 			if rank = max(rank, 1) - 1; rank == 0 {
 				if places = append(places, i); int64(len(places)) == most {
@@ -358,13 +359,4 @@ func (m *Machine) listFind(c *Command, it *item, dst []byte) []byte {
 		return appendNil(dst)
 	}
 	return appendInt(dst, int64(places[0]))
-}
-
-// list is what the item holds, for reading; nothing if it is nil.
-func (it *item) list() collection.List {
-	if it == nil {
-		return collection.List{Content: new(collection.Content)}
-	}
-	c := it.content()
-	return collection.List{Content: &c}
 }

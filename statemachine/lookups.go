@@ -4,11 +4,11 @@ package statemachine
 // transactions and scripts. Call it before the first View.
 func (m *Machine) OnLookup(count func(found bool)) { m.onLookup = count }
 
-// findCounted is state.find for the one access to a key that counts as a keyspace hit or miss.
-func (m *Machine) findCounted(key []byte) (it *item, live bool) {
-	it, live = m.st.find(key)
-	if m.reading && m.onLookup != nil {
-		m.onLookup(live)
+// findCounted is Store.Find for the one access to a key that counts as a keyspace hit or miss.
+func (ex *executor) findCounted(key []byte) (it *item, live bool) {
+	it, live = ex.st.Find(key)
+	if ex.reading && ex.onLookup != nil {
+		ex.onLookup(live)
 	}
 	return it, live
 }

@@ -11,7 +11,7 @@ import (
 // Machine is the replicated state. One goroutine owns it: no method may run
 // beside another. It meets node.Machine.
 type Machine struct {
-	st  *state
+	executor
 	err *StopError
 
 	known uint32                // newest level that this binary knows
@@ -19,17 +19,11 @@ type Machine struct {
 
 	onUsers func([]User) // told of every change of users
 
-	onLookup func(found bool) // see OnLookup
-	reading  bool             // the lookups of the running command count
-
-	searcher func(s Scores, question [][]byte, dst []byte) []byte // see OnSearch
-
 	waitEnded   func(id, result []byte) // see OnWaits
 	waitsJumped func(to raft.Index, waits func(id string) bool)
 
-	admission            admission
-	usage                Usage  // nil: not tracked
-	evicted, outOfMemory uint64 // see Memory
+	usage   Usage  // nil: not tracked
+	evicted uint64 // see Memory
 
 	onWork     func() // see OnWork
 	unreported int64  // bytes processed since it was called
@@ -38,14 +32,9 @@ type Machine struct {
 	gone      error                 // why the view that was asked for ended early
 	births    *[birthBuckets]uint64 // room for those of the next view
 
-	outer, inner, nested Command  // decoding scratch
-	found                []string // of scan
-	counts               hllCounts
+	outer, inner, nested Command // decoding scratch
 
-	steps   int64  // see goThrough
-	refused string // the error of the last refusal, see refuse
-
-	prefetched uintptr // meaningless, see state.prefetch
+	prefetched uintptr // meaningless, see store.Prefetcher
 
 	waste []byte   // results that nobody reads
 	over  *Machine // of the view
@@ -53,8 +42,8 @@ type Machine struct {
 
 func init() {
 	register([]operation{
-		{op: OpTick, name: "tick", level: 1, class: classPlain, frees: true, run: (*Machine).tick},
-		{op: OpVerify, name: "verify", level: 1, class: classPlain, run: (*Machine).verify},
+		{op: OpTick, name: "tick", level: 1, class: classPlain, frees: true, control: (*Machine).tick},
+		{op: OpVerify, name: "verify", level: 1, class: classPlain, control: (*Machine).verify},
 	})
 }
 
@@ -64,7 +53,7 @@ func New(l Limits) *Machine {
 	if err := l.Validate(); err != nil {
 		panic(fmt.Sprintf("statemachine: %v", err))
 	}
-	return &Machine{st: newState(l), known: level, since: sinceLevel, viewLimit: DefaultViewBytes}
+	return &Machine{executor: executor{st: newState(l)}, known: level, since: sinceLevel, viewLimit: DefaultViewBytes}
 }
 
 // Apply applies the next committed entry and appends the result to dst. A
@@ -145,7 +134,7 @@ func (m *Machine) Query(cmd, dst []byte) []byte {
 
 // advance moves to the next entry. In a new term nobody waits.
 func (m *Machine) advance(e raft.Entry) {
-	if e.Term != m.st.applied.Term && m.st.waits.len() > 0 {
+	if e.Term != m.st.Applied.Term && m.st.waits.len() > 0 {
 		m.dropWaits("")
 	}
 	m.st.advance(e)
@@ -159,7 +148,7 @@ func (m *Machine) stop(e raft.Entry, reason string) {
 
 // order stops at what can't be the next entry.
 func (m *Machine) order(e raft.Entry) {
-	switch at := m.st.applied; {
+	switch at := m.st.Applied; {
 	case e.Index != at.Index+1 || e.Term < at.Term:
 		m.stop(e, fmt.Sprintf("entry %v does not follow %v", e.EntryID, at))
 	case e.Type != raft.EntryNoop && e.Type != raft.EntryConfig && e.Type != raft.EntryCommand:
@@ -202,10 +191,10 @@ func (m *Machine) Err() error {
 }
 
 // Applied is the last entry applied or restored.
-func (m *Machine) Applied() raft.EntryID { return m.st.applied }
+func (m *Machine) Applied() raft.EntryID { return m.st.Applied }
 
 // Now is the log time at Applied.
-func (m *Machine) Now() raft.Time { return m.st.now }
+func (m *Machine) Now() raft.Time { return m.st.Now }
 
 // Deadline is the earliest time at which the state changes by itself (a key or
 // a session expires); false if there is none. It lies in the past while there
@@ -247,10 +236,10 @@ type Stats struct {
 func (m *Machine) Stats() Stats {
 	s := m.st
 	out := Stats{Sessions: s.sessions.Len()}
-	for _, ks := range s.databases {
-		out.Keys += ks.tree.Len()
-		out.Bytes += ks.bytes
-		out.Deadlines += ks.timers.Len()
+	for _, ks := range s.Databases() {
+		out.Keys += ks.Keys().Len()
+		out.Bytes += ks.Bytes()
+		out.Deadlines += ks.Timed().Len()
 	}
 	if s.view != nil {
 		out.ViewBytes = s.view.bytes

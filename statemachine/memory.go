@@ -55,16 +55,16 @@ type Memory struct {
 
 func init() {
 	register([]operation{
-		{op: OpCapacity, name: "capacity", level: MemoryLevel, class: classPlain, frees: true, run: (*Machine).setCapacity},
-		{op: OpMaxMemory, name: "config|set", level: MemoryLevel, class: classPlain, flags: FlagBytes | FlagPolicy | FlagConfigured, frees: true, run: (*Machine).setMaxMemory},
+		{op: OpCapacity, name: "capacity", level: MemoryLevel, class: classPlain, frees: true, control: (*Machine).setCapacity},
+		{op: OpMaxMemory, name: "config|set", level: MemoryLevel, class: classPlain, flags: FlagBytes | FlagPolicy | FlagConfigured, frees: true, control: (*Machine).setMaxMemory},
 	})
 }
 
 // Memory returns the size of the data and its limit at Applied.
 func (m *Machine) Memory() Memory {
 	s, dataset := m.st, int64(0)
-	for _, ks := range s.databases {
-		dataset += ks.footprint
+	for _, ks := range s.Databases() {
+		dataset += ks.Footprint()
 	}
 	return Memory{
 		MemorySettings: s.memory, Used: s.used(), Evictable: s.candidates() > 0, Evicted: m.evicted, Refused: m.outOfMemory,
@@ -117,7 +117,7 @@ func (s *state) replyLimit(most int) int {
 	return int(min(int64(most), max(c/8, min(c/4, 20<<20), 8<<20)))
 }
 
-func (m *Machine) maxReply() int { return m.st.replyLimit(maxReply) }
+func (ex *executor) maxReply() int { return ex.st.replyLimit(maxReply) }
 
 func (m *Machine) setCapacity(c *Command, _ *item, dst []byte) []byte {
 	if c.Num < 0 || c.Num > MaxMemoryBytes {

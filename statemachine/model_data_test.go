@@ -19,8 +19,8 @@ func (g *generator) writeMore(m *Machine) Command {
 		return c.with(int64(g.draw("in", 3000)), FlagIn)
 	}
 	version := func(c Command) Command {
-		if it, live := m.st.find(c.Args[0]); live && g.draw("right version", 4) != 0 {
-			c.Seq = it.version
+		if it, live := m.st.Find(c.Args[0]); live && g.draw("right version", 4) != 0 {
+			c.Seq = it.Version()
 		} else {
 			c.Seq = uint64(g.draw("version", 2))
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // generator draws entries that touch few keys and sessions often.
@@ -413,7 +414,7 @@ func compareState(t *rapid.T, mod *model, m *Machine) {
 			t.Fatalf("scan %s, want %q", showResult(res), want)
 		}
 		v, err := DecodeResult(m.Query(AppendCommand(nil, cmd(OpGet, k)), nil))
-		if err != nil || string(v.Bytes) != mod.keys[k].value || m.st.keys.get([]byte(k)).deadline != mod.keys[k].deadline || m.st.keys.get([]byte(k)).version != mod.keys[k].version {
+		if err != nil || string(v.Bytes) != mod.keys[k].value || m.st.Get([]byte(k)).Deadline() != mod.keys[k].deadline || m.st.Get([]byte(k)).Version() != mod.keys[k].version {
 			t.Fatalf("key %q: %s, want %+v", k, showResult(v), mod.keys[k])
 		}
 	}
@@ -430,17 +431,7 @@ func compareState(t *rapid.T, mod *model, m *Machine) {
 func TestHashCoversEverything(t *testing.T) {
 	base := chunky(t).m.Hash()
 	for name, change := range map[string]func(s *state){
-		"key":         func(s *state) { *s.keys.get([]byte("a")).room() = 'A' },
-		"value":       func(s *state) { s.keys.get([]byte("a")).setValue([]byte("13")) },
-		"empty value": func(s *state) { s.keys.get([]byte("b")).setValue([]byte{0}) },
-		"version":     func(s *state) { s.keys.get([]byte("a")).version++ },
-		"deadline":    func(s *state) { s.keys.get([]byte("d")).deadline++ },
-		"two values": func(s *state) {
-			a, c := s.keys.get([]byte("a")), s.keys.get([]byte("c"))
-			v := a.value()
-			a.setValue(c.value())
-			c.setValue(v)
-		},
+		"value":         func(s *state) { s.Get([]byte("a")).Value()[0]++ }, // the store tests the other parts of a key
 		"session last":  func(s *state) { s.oldest.last++ },
 		"session used":  func(s *state) { s.oldest.used++ },
 		"session time":  func(s *state) { s.oldest.usedAt++ },
@@ -453,15 +444,10 @@ func TestHashCoversEverything(t *testing.T) {
 		"user's rules":  func(s *state) { s.users = []User{{"al", "off", s.users[0].Version}} },
 		"user's change": func(s *state) { s.users = []User{{"al", s.users[0].Rules, 1}} },
 		"births":        func(s *state) { s.births[4095] = 1 },
-		"index":         func(s *state) { s.applied.Index++ },
-		"term":          func(s *state) { s.applied.Term++ },
-		"time":          func(s *state) { s.now++ },
-		"chunk":         func(s *state) { s.keys.get([]byte("a")).setValue(append(make([]byte, chunkBytes), 1)) },
+		"index":         func(s *state) { s.Applied.Index++ },
+		"term":          func(s *state) { s.Applied.Term++ },
+		"time":          func(s *state) { s.Now++ },
 		"nothing at it": nil,
-		"order of chunks": func(s *state) {
-			v := s.keys.get([]byte("big")).value()
-			s.keys.get([]byte("big")).setValue(append(bytes.Clone(v[chunkBytes:]), v[:chunkBytes]...))
-		},
 	} {
 		m := chunky(t).m
 		if change == nil {
@@ -479,14 +465,14 @@ func TestHashCoversEverything(t *testing.T) {
 // APPEND hashes only what it touches: check that against the whole, around chunk borders.
 func TestAppendHashesOverChunks(t *testing.T) {
 	r := newRig(t)
-	for i, n := range []int{1, chunkBytes - 2, 1, 1, chunkBytes, 3*chunkBytes - 1, 0, 5} {
+	for i, n := range []int{1, store.ChunkBytes - 2, 1, 1, store.ChunkBytes, 3*store.ChunkBytes - 1, 0, 5} {
 		r.do(cmd(OpAppend, "k", string(bytes.Repeat([]byte{byte(i)}, n))))
 		r.m.st.check(t)
 	}
 	r.do(cmd(OpSet, "k", "short"))
 	r.m.st.check(t)
 	r.do(cmd(OpDel, "k"))
-	if r.m.st.check(t); r.m.st.running != (codec.Sum{}) {
+	if r.m.st.check(t); r.m.st.Digest() != (codec.Sum{}) {
 		t.Error("an empty state has a sum")
 	}
 }
@@ -496,12 +482,9 @@ func TestAppendSharesNothingVisible(t *testing.T) {
 	r := newRig(t)
 	r.do(cmd(OpSet, "k", "0123456789"))
 	r.do(cmd(OpAppend, "k", "a")) // now there is room behind the value
-	old := r.m.st.keys.get([]byte("k")).value()
-	if roomFor(len(old)) == len(old) {
-		t.Fatal("no room: the test says nothing")
-	}
+	old := r.m.st.Get([]byte("k")).Value()
 	r.do(cmd(OpAppend, "k", "b"))
-	if string(old) != "0123456789a" || &old[0] != &r.m.st.keys.get([]byte("k")).value()[0] {
+	if string(old) != "0123456789a" || &old[0] != &r.m.st.Get([]byte("k")).Value()[0] {
 		t.Errorf("old slice %q", old)
 	}
 	r.do(cmd(OpSet, "k", "x"))
@@ -564,7 +547,7 @@ func TestASnapshotSettlesWhatTheLogLent(t *testing.T) {
 	if got := l.query(all); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	if it := l.m.st.keys.get([]byte("new")); it.keyLen&valueLent == 0 {
+	if it := l.m.st.Get([]byte("new")); !it.Borrowed() {
 		t.Error("a value that no snapshot covers is a copy: the log and the state hold it twice")
 	}
 }

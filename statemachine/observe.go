@@ -60,17 +60,18 @@ type Change struct {
 
 type changedPages struct {
 	value   collection.Large // instead of Change.Value; may be nil
-	retired int64            // see state.retired
+	retired int64            // see Store.TakeRetired
 }
 
 // pagesOf returns the pages of the next Change, which is about an item or nil.
 func (s *state) pagesOf(it *item) *changedPages {
-	if !it.paged() && s.retired == 0 {
+	retired := s.TakeRetired()
+	if !it.Paged() && retired == 0 {
 		return nil
 	}
-	p := &changedPages{retired: s.retired}
-	if s.retired = 0; it.paged() {
-		p.value = it.content().Large
+	p := &changedPages{retired: retired}
+	if it.Paged() {
+		p.value = it.Content().Large
 	}
 	return p
 }
@@ -106,9 +107,9 @@ func (c *Change) RetainedBytes() int64 {
 func init() {
 	register([]operation{
 		{op: OpPublish, name: "publish", level: 1, class: classWrite, least: 2, most: 2,
-			edits: noKeys, growth: addsNothing, undo: undoKey, traits: keyless, run: (*Machine).publish},
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: keyless, run: (*executor).publish},
 		{op: OpShardPublish, name: "spublish", level: 5, class: classWrite, least: 2, most: 2,
-			edits: noKeys, growth: addsNothing, undo: undoKey, traits: keyless, run: (*Machine).shardPublish},
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: keyless, run: (*executor).shardPublish},
 	})
 }
 
@@ -157,12 +158,12 @@ func (s *state) noted(it *item, event string, class byte) {
 
 func (s *state) change(what ChangeKind, it *item, event string, class byte) Change {
 	c := Change{
-		Kind: what, DB: s.number, Index: s.applied.Index, Time: s.now, Event: event, Class: class,
-		Key: codec.BytesOf(it.key()), Type: kind(it.kind()),
-		pages: s.pagesOf(it), Version: s.version(it), Deadline: s.toWall(it.deadline),
+		Kind: what, DB: s.selected(), Index: s.Applied.Index, Time: s.Now, Event: event, Class: class,
+		Key: codec.BytesOf(it.Key()), Type: kind(it.Kind()),
+		pages: s.pagesOf(it), Version: s.VersionOf(it), Deadline: s.toWall(it.Deadline()),
 	}
-	if it.kind() == collection.KindString && !it.paged() {
-		c.Value = it.value() // nobody may append to it: what lies behind may become another value's
+	if it.Kind() == collection.KindString && !it.Paged() {
+		c.Value = it.Value() // nobody may append to it: what lies behind may become another value's
 	}
 	return c
 }
@@ -171,19 +172,19 @@ func (s *state) change(what ChangeKind, it *item, event string, class byte) Chan
 func (s *state) gone(key, event string, class byte) {
 	if s.observe != nil {
 		s.observe(Change{
-			Kind: ChangeKey, DB: s.number, Index: s.applied.Index, Time: s.now, Event: event, Class: class,
-			Key: codec.BytesOf(key), Deleted: true, pages: s.pagesOf(nil), Version: uint64(s.applied.Index),
+			Kind: ChangeKey, DB: s.selected(), Index: s.Applied.Index, Time: s.Now, Event: event, Class: class,
+			Key: codec.BytesOf(key), Deleted: true, pages: s.pagesOf(nil), Version: uint64(s.Applied.Index),
 		})
 	}
 }
 
-func (m *Machine) publish(c *Command, _ *item, dst []byte) []byte {
-	m.st.published(ChangeMessage, c.Args[0], c.Args[1])
+func (ex *executor) publish(c *Command, _ *item, dst []byte) []byte {
+	ex.st.published(ChangeMessage, c.Args[0], c.Args[1])
 	return appendOK(dst)
 }
 
-func (m *Machine) shardPublish(c *Command, _ *item, dst []byte) []byte {
-	m.st.published(ChangeShardMessage, c.Args[0], c.Args[1])
+func (ex *executor) shardPublish(c *Command, _ *item, dst []byte) []byte {
+	ex.st.published(ChangeShardMessage, c.Args[0], c.Args[1])
 	return appendOK(dst)
 }
 
@@ -193,19 +194,6 @@ func (s *state) published(kind ChangeKind, channel, message []byte) {
 		both := make([]byte, len(channel)+len(message))
 		n := copy(both, channel)
 		copy(both[n:], message)
-		s.observe(Change{Kind: kind, Index: s.applied.Index, Time: s.now, Key: both[:n:n], Value: both[n:]})
+		s.observe(Change{Kind: kind, Index: s.Applied.Index, Time: s.Now, Key: both[:n:n], Value: both[n:]})
 	}
 }
-
-// Classes of events, as notify-keyspace-events calls them.
-const (
-	ofStrings = '$'
-	ofAny     = 'g'
-	ofExpiry  = 'x'
-	ofNew     = 'n'
-	ofHashes  = 'h'
-	ofSets    = 's'
-	ofLists   = 'l'
-	ofZSets   = 'z'
-	ofStreams = 't'
-)

@@ -87,7 +87,9 @@ type operation struct {
 	wait     *waitRule // nil unless the command can block
 
 	// run appends the result to dst. it is nil if the key is missing, and with noKey.
-	run func(m *Machine, c *Command, it *item, dst []byte) []byte
+	run func(ex *executor, c *Command, it *item, dst []byte) []byte
+	// control replaces run for an operation that runs other commands or calls the node back.
+	control func(m *Machine, c *Command, it *item, dst []byte) []byte
 }
 
 // unbounded is no bound but MaxArgs.
@@ -115,8 +117,8 @@ func (o *operation) validate() error {
 		return fmt.Errorf("level %d is not between 1 and %d", o.level, level)
 	case o.name == "" || o.class == classNone:
 		return errors.New("name or class is missing")
-	case o.run == nil && (o.class == classRead || o.class == classWrite || o.class == classPlain):
-		return errors.New("handler is missing")
+	case (o.run == nil) == (o.control == nil) && (o.class == classRead || o.class == classWrite || o.class == classPlain):
+		return errors.New("needs exactly one of run and control")
 	case o.most < o.least || o.least == 0 && (o.key != noKey || o.strings != nil):
 		return errors.New("number of arguments is invalid")
 	case o.class == classWrite:
@@ -184,12 +186,12 @@ func (m *Machine) dispatch(c *Command, dst []byte) []byte {
 		return appendError(dst, OutOfMemory)
 	}
 	if m.usage != nil {
-		s.tracking = m.trackingFor(c.Op)
-		defer func() { s.tracking = tracking{} }()
+		s.track(m.trackingFor(c.Op))
+		defer s.track(tracking{})
 	}
-	if o.strings != nil && s.mixed {
+	if o.strings != nil && s.Mixed() {
 		for _, key := range o.strings(c) {
-			if it, live := s.find(key); live && it.kind() != collection.KindString {
+			if it, live := s.Find(key); live && it.Kind() != collection.KindString {
 				return appendError(dst, errWrongType)
 			}
 		}
@@ -199,22 +201,25 @@ func (m *Machine) dispatch(c *Command, dst []byte) []byte {
 	switch {
 	case o.key == noKey:
 	case o.class != classRead:
-		it = s.current(c.Args[0])
+		it = s.FindForWrite(c.Args[0])
 	default:
 		if found, live := m.findCounted(c.Args[0]); live {
 			it = found
 		}
 	}
-	if it != nil && o.key != anyKey && it.kind() != collection.Kind(o.key-1) {
+	if it != nil && o.key != anyKey && it.Kind() != collection.Kind(o.key-1) {
 		return appendError(dst, errWrongType)
 	}
-	size, work := len(dst), s.work
-	if m.admission.undo.deferring && it != nil {
+	size, work := len(dst), s.Work
+	switch {
+	case m.admission.undo.deferring && it != nil:
 		dst = m.deferRemoval(c, it, dst)
-	} else {
-		dst = o.run(m, c, it, dst)
+	case o.run != nil:
+		dst = o.run(&m.executor, c, it, dst)
+	default:
+		dst = o.control(m, c, it, dst)
 	}
-	m.worked(int64(len(dst)-size) + s.work - work)
+	m.worked(int64(len(dst)-size) + s.Work - work)
 	return dst
 }
 

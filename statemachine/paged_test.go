@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // A node that restored a snapshot holds flat strings where others hold pages. Nothing may show that.
@@ -23,7 +25,7 @@ func TestPagedStringsEqualFlatOnes(t *testing.T) {
 			model = append(model, make([]byte, max(at+len(data)-len(model), 0))...)
 			copy(model[at:], data)
 		}
-		offset := func() int { return max(g.draw("page", 20)*chunkBytes+g.draw("near", 9)-4, 0) }
+		offset := func() int { return max(g.draw("page", 20)*store.ChunkBytes+g.draw("near", 9)-4, 0) }
 		bit := func() int64 { return int64(8*offset() + g.draw("bit", 8)) }
 		for range 12 {
 			at, data := offset(), bytes.Repeat([]byte{byte(255 - g.draw("byte", 256))}, 1+offset()/8)
@@ -84,7 +86,7 @@ func TestSetBitCopiesOnePage(t *testing.T) {
 	r.do(block(OpBlock, nil, set, cmd(OpStrlen, "k"), cmd(OpGetBit, "k"), cmd(OpEncoding, "k"), cmd(OpAppend, "k", "x")))
 	r.run(block(OpEvalBlock, nil, set))
 	runtime.ReadMemStats(&after)
-	if n := after.TotalAlloc - before.TotalAlloc; n > 1<<20 || last.RetainedBytes() > 2*chunkBytes {
+	if n := after.TotalAlloc - before.TotalAlloc; n > 1<<20 || last.RetainedBytes() > 2*store.ChunkBytes {
 		t.Errorf("allocated %d bytes; the change retains %d", n, last.RetainedBytes())
 	}
 	if r.do(cmd(OpDel, "k")); last.RetainedBytes() < 4<<20 {

@@ -18,7 +18,7 @@ const pipelineResultBytes = 64 << 10
 
 func init() {
 	register([]operation{
-		{op: OpPipeline, name: "pipeline", level: PipelineLevel, class: classPlain, least: 3, most: unbounded, run: (*Machine).pipeline},
+		{op: OpPipeline, name: "pipeline", level: PipelineLevel, class: classPlain, least: 3, most: unbounded, control: (*Machine).pipeline},
 	})
 }
 

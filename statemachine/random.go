@@ -44,18 +44,18 @@ const maxDrawn = 1 << 20
 
 // random answers names, with FlagValues each followed by its value: count different ones, or, if it is below
 // 0, as many of all. Seq is the seed.
-func (m *Machine) random(c *Command, l lot, dst []byte) []byte {
+func (ex *executor) random(c *Command, l lot, dst []byte) []byte {
 	n := l.Len()
 	count := c.Num
 	if count >= 0 {
 		count = min(count, int64(n))
 	}
 	if count < -maxDrawn {
-		return m.refuse(dst, "ERR at most %d elements can be drawn with repetitions", maxDrawn)
+		return ex.refuse(dst, "ERR at most %d elements can be drawn with repetitions", maxDrawn)
 	}
 	// Bounded first, so that the product can't overflow.
-	if wanted := max(count, -count); wanted < 0 || wanted > int64(m.maxReply()) || n > 0 && (l.Bytes()/int64(n)+1)*wanted > int64(m.maxReply()) {
-		return m.refuse(dst, "ERR so many elements are more than %d bytes", m.maxReply())
+	if wanted := max(count, -count); wanted < 0 || wanted > int64(ex.maxReply()) || n > 0 && (l.Bytes()/int64(n)+1)*wanted > int64(ex.maxReply()) {
+		return ex.refuse(dst, "ERR so many elements are more than %d bytes", ex.maxReply())
 	}
 	if n == 0 {
 		count = 0

@@ -20,14 +20,14 @@ func (m *Machine) Rebase(base raft.EntryID) error {
 	if s.view != nil {
 		return ErrFrozen
 	}
-	if base.Index <= s.applied.Index || base.Term < s.applied.Term {
-		return fmt.Errorf("rebase the state at entry %v: entry %v is not after it", s.applied, base)
+	if base.Index <= s.Applied.Index || base.Term < s.Applied.Term {
+		return fmt.Errorf("rebase the state at entry %v: entry %v is not after it", s.Applied, base)
 	}
 	for s.oldest != nil {
 		s.removeSession(s.oldest)
 	}
 	m.dropWaits("")
-	s.applied = base
+	s.Applied = base
 	for b := range uint64(birthBuckets) {
 		s.born(xxh3.Uint128{Lo: b})
 	}

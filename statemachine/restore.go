@@ -10,8 +10,6 @@ import (
 
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
-	"github.com/raftkv/raftkv/statemachine/internal/collection"
-	"github.com/raftkv/raftkv/statemachine/internal/stream"
 )
 
 // Restore replaces the state by what Step had encoded, after it was read to the
@@ -30,12 +28,12 @@ func (m *Machine) Restore(meta raft.SnapshotMeta, r io.Reader) error {
 	}
 	s.observe = m.st.observe
 	if m.waitsJumped != nil {
-		m.waitsJumped(s.applied.Index, s.waits.has)
+		m.waitsJumped(s.Applied.Index, s.waits.has)
 	}
 	m.st, m.over, m.err = s, nil, nil
 	m.usersChanged()
 	if s.observe != nil {
-		s.observe(Change{Kind: ChangeRestore, Index: s.applied.Index, Time: s.now})
+		s.observe(Change{Kind: ChangeRestore, Index: s.Applied.Index, Time: s.Now})
 	}
 	return nil
 }
@@ -74,7 +72,8 @@ func restore(meta raft.SnapshotMeta, r io.Reader, known uint32, keep func(*state
 		return nil, codec.Malformed("%v", err)
 	}
 	s := newState(h.limits)
-	s.applied, s.now, s.level = h.applied, h.now, h.level
+	s.Applied, s.Now = h.applied, h.now
+	s.setLevel(h.level)
 	src.budgets(s)
 	src.clockOffset(s)
 	src.memorySettings(s)
@@ -163,7 +162,7 @@ func (r *source) sessions(s *state, count uint64) {
 		if r.Err != nil {
 			return
 		}
-		if e.id <= before || e.used < e.id || e.used > uint64(s.applied.Index) || e.usedAt < 0 || e.usedAt > s.now {
+		if e.id <= before || e.used < e.id || e.used > uint64(s.Applied.Index) || e.usedAt < 0 || e.usedAt > s.Now {
 			r.Fail(codec.Malformed("session %d after %d, used by entry %d", e.id, before, e.used))
 			return
 		}
@@ -211,75 +210,34 @@ func (r *source) session() *session {
 func (r *source) keys(s *state, count uint64) {
 	var last string
 	for i := range count {
-		it := r.item(s.level)
+		it := s.ReadItem(r.Reader, s.level >= collectionLevel)
 		if r.Err != nil {
 			return
 		}
-		key := it.key()
-		if i > 0 && last >= key || it.version == 0 || it.version > uint64(s.applied.Index) || it.deadline < 0 {
-			r.Fail(codec.Malformed("key %.64q: order, version %d or deadline %d", key, it.version, it.deadline))
+		key := it.Key()
+		if i > 0 && last >= key || it.Version() == 0 || it.Version() > uint64(s.Applied.Index) || it.Deadline() < 0 {
+			r.Fail(codec.Malformed("key %.64q: order, version %d or deadline %d", key, it.Version(), it.Deadline()))
 			return
 		}
 		last = key
-		s.load(it, r.keeps(s, it))
+		s.Load(it, r.keep == nil || r.keep(s, it))
 	}
-	s.finishLoad()
+	s.FinishLoad()
 }
 
 // databases reads the sections that frozenDB.appendHead begins.
 func (r *source) databases(s *state) {
 	defer s.use(0)
-	for next := DB(0); r.optionalSection(sectionDatabase); next = s.number + 1 {
+	for next := DB(0); r.optionalSection(sectionDatabase); next = s.selected() + 1 {
 		s.use(DB(r.Bounded(MaxDatabases-1, "database")))
-		s.swapped = r.Bounded(uint64(s.applied.Index), "index of a swap")
+		s.LoadSwapped(r.Bounded(uint64(s.Applied.Index), "index of a swap"))
 		switch count := r.Uvarint(); {
-		case s.number < next || s.number == 0 && count > 0 || s.swapped == 0 && count == 0:
-			r.Fail(codec.Malformed("database %d with %d keys is out of place", s.number, count))
+		case s.selected() < next || s.selected() == 0 && count > 0 || s.Swapped() == 0 && count == 0:
+			r.Fail(codec.Malformed("database %d with %d keys is out of place", s.selected(), count))
 		case count > 0:
 			r.keys(s, count)
 		}
 	}
-}
-
-func (r *source) item(level uint32) *item {
-	n := int(r.Bounded(maxKeyBytes, "length of a key"))
-	it := newItem(r.Borrow(n))
-	it.version = r.Uvarint()
-	it.deadline = int64(r.Uvarint())
-	c := collection.Content{}
-	if level >= collectionLevel {
-		k := r.Fixed(1)[0]
-		if c.Kind = collection.Kind(k &^ collection.LargeBit); c.Kind > collection.KindStream || k == collection.LargeBit {
-			r.Fail(codec.Malformed("value of kind %#x", k))
-		}
-		if k&collection.LargeBit != 0 {
-			c.Large = r.large(c.Kind)
-			it.setContent(c)
-			return it
-		}
-	}
-	c.Flat = r.Bytes(int(r.Bounded(codec.MaxValueBytes, "length of a value")))
-	if r.Err == nil && c.Kind != collection.KindString && !c.Valid() {
-		r.Fail(codec.Malformed("%v of %d bytes that are no elements", c.Kind, len(c.Flat)))
-	}
-	it.setContent(hashedAt(level, c))
-	return it
-}
-
-// large reads what the walk of a large collection wrote.
-func (r *source) large(k collection.Kind) collection.Large {
-	switch k {
-	case collection.KindHash, collection.KindSet:
-		return collection.ReadFields(r.Reader)
-	case collection.KindList:
-		return collection.ReadChain(r.Reader)
-	case collection.KindZSet:
-		return collection.ReadRanked(r.Reader)
-	case collection.KindStream:
-		return stream.Read(r.Reader)
-	}
-	r.Fail(codec.Malformed("large collection of kind %d", k))
-	return collection.NewFields(0)
 }
 
 // optionalSection reads the start of a section if it comes next, and reports whether it did.

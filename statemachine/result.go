@@ -244,16 +244,16 @@ func appendValue(dst []byte, it *item, live bool) []byte {
 	if !live {
 		return appendNil(dst)
 	}
-	if it.paged() {
-		return appendSubstring(dst, it, 0, int(it.size()))
+	if it.Paged() {
+		return appendSubstring(dst, it, 0, int(it.Size()))
 	}
-	return appendBytes(dst, it.value())
+	return appendBytes(dst, it.Value())
 }
 
 // appendSubstring appends a range of a string.
 func appendSubstring(dst []byte, it *item, from, end int) []byte {
 	dst = slices.Grow(binary.AppendUvarint(append(dst, byte(ResultBytes)), uint64(end-from)), end-from)
-	for _, piece := range it.content().Pieces(from, end) {
+	for _, piece := range it.Content().Pieces(from, end) {
 		dst = append(dst, piece...)
 	}
 	return dst

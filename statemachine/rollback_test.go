@@ -53,7 +53,7 @@ func TestRefusedTransactionLeavesNoTrace(t *testing.T) {
 			}
 			data := AppendCommand(nil, block(OpBlock, nil, list...))
 			if twice {
-				m.st.journal.changeBytes = m.st.memory.Capacity
+				m.st.held.bytes = m.st.memory.Capacity
 			}
 			if g.draw("refused", 2) == 0 {
 				before := events
@@ -137,12 +137,12 @@ func TestRollbackRestoresFieldTTLs(t *testing.T) {
 	r.quick(cmd(OpHSet, "h", "deleted", "1", "persisted", "2", "incremented", "3", "plain", "4"))
 	r.quick(cmd(OpHExpire, "h", "deleted", "persisted", "incremented").with(1e6, FlagIn))
 	r.quick(cmd(OpSet, "to", "v"))
-	before := r.m.st.running
+	before := r.m.st.Digest()
 	got := r.quick(block(OpBlock, nil,
 		cmd(OpSet, "to", "w"), cmd(OpHDel, "h", "deleted"), cmd(OpHSet, "h", "deleted", "5", "new", "6"), cmd(OpHPersist, "h", "persisted"),
 		cmd(OpRename, "h", "to"), cmd(OpHIncrBy, "to", "incremented").with(1), cmd(OpHExpire, "to", "plain", "new").with(5, FlagIn),
 		cmd(OpSetRange, "never", "x").with(400<<20)))
-	if r.m.st.check(t); !strings.HasPrefix(got, "-EXECABORT") || r.m.st.running != before {
+	if r.m.st.check(t); !strings.HasPrefix(got, "-EXECABORT") || r.m.st.Digest() != before {
 		t.Errorf("the transaction left a trace, or was not refused: %s", got)
 	}
 }

@@ -44,7 +44,7 @@ func AppendBound(dst, text []byte) (out []byte, ok bool) {
 
 // Scores is a sorted set as those see it who search it, see OnSearch.
 type Scores struct {
-	m     *Machine
+	ex    *executor
 	z     *collection.ZSet
 	there bool
 	fault *string // they are too many
@@ -68,7 +68,7 @@ func (s Scores) Each(from, to float64, f func(name []byte, score float64) bool) 
 	at := s.z.Search(func(m collection.Member) bool { return m.Score >= collection.Score(from) })
 	end := s.z.Search(func(m collection.Member) bool { return m.Score >= collection.Score(to) })
 	s.z.Each(at, max(at, end), false, func(m collection.Member) bool {
-		*s.fault = s.m.goThrough(1)
+		*s.fault = s.ex.goThrough(1)
 		return *s.fault == "" && f(codec.BytesOf(m.Name), float64(m.Score))
 	})
 }

@@ -10,12 +10,12 @@ const (
 )
 
 // needScratch returns a refusal if a command needs more temporary memory than the smallest member has.
-func (m *Machine) needScratch(op Op, bytes int64) (fault string) {
-	if m.st.memory.Capacity == 0 || !op.ReadOnly() && !m.admission.checked {
+func (ex *executor) needScratch(op Op, bytes int64) (fault string) {
+	if ex.st.memory.Capacity == 0 || !op.ReadOnly() && !ex.admission.checked {
 		return ""
 	}
-	if most := m.st.scratchLimit(m.st.used()); bytes > most {
-		return m.refusal("ERR '%v' needs %d bytes of temporary memory, and the memory budget leaves %d", op, bytes, most)
+	if most := ex.st.scratchLimit(ex.st.used()); bytes > most {
+		return ex.refusal("ERR '%v' needs %d bytes of temporary memory, and the memory budget leaves %d", op, bytes, most)
 	}
 	return ""
 }
@@ -29,21 +29,8 @@ func (s *state) scratchLimit(used int64) int64 {
 // setBytes returns the accounted size of the sets among keys.
 func (s *state) setBytes(keys [][]byte) (n int64) {
 	for _, key := range keys {
-		if it, live := s.find(key); live && it.kind() == collection.KindSet {
-			n += it.footprint()
-		}
-	}
-	return n
-}
-
-// combinedLen returns the most members that a combination of sorted sets can have.
-func combinedLen(how Flags, list []weighed) int64 {
-	n := int64(list[0].Len())
-	for _, p := range list[1:] {
-		if how&FlagInter != 0 {
-			n = min(n, int64(p.Len()))
-		} else if how&FlagDiff == 0 {
-			n += int64(p.Len())
+		if it, live := s.Find(key); live && it.Kind() == collection.KindSet {
+			n += it.Footprint()
 		}
 	}
 	return n

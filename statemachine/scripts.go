@@ -34,10 +34,10 @@ func init() {
 	// Scripts are bounded, and clients need them to release locks on a full disk.
 	register([]operation{
 		{op: OpScriptLoad, name: "script|load", level: scriptLevel, class: classWrite, flags: FlagSpare, least: 1, most: 1, frees: true,
-			edits: noKeys, growth: addsNothing, undo: undoKey, traits: keyless, optional: FlagSpare, run: (*Machine).loadScript},
+			edits: noKeys, growth: addsNothing, undo: undoKey, traits: keyless, optional: FlagSpare, run: (*executor).loadScript},
 		{op: OpScriptFlush, name: "script|flush", level: scriptLevel, class: classWrite, frees: true,
-			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*Machine).flushScripts},
-		{op: OpScripts, name: "script|exists", level: scriptLevel, class: classRead, least: 1, most: unbounded, run: (*Machine).knownScripts},
+			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*executor).flushScripts},
+		{op: OpScripts, name: "script|exists", level: scriptLevel, class: classRead, least: 1, most: unbounded, run: (*executor).knownScripts},
 	})
 }
 
@@ -59,11 +59,11 @@ func (s *state) script(sha string) (at int, found bool) {
 // loadScript keeps a script and answers its SHA1. One that is there stays as it is,
 // unless it was spare and shall stay from now on. The list is never changed in place:
 // frozen views hold on to the old one.
-func (m *Machine) loadScript(c *Command, _ *item, dst []byte) []byte {
-	s, source := m.st, c.Args[0]
+func (ex *executor) loadScript(c *Command, _ *item, dst []byte) []byte {
+	s, source := ex.st, c.Args[0]
 	s.saveScripts()
 	h := sha1.Sum(source)
-	x := Script{SHA: hex.EncodeToString(h[:]), Version: uint64(s.applied.Index), Spare: c.Flags&FlagSpare != 0}
+	x := Script{SHA: hex.EncodeToString(h[:]), Version: uint64(s.Applied.Index), Spare: c.Flags&FlagSpare != 0}
 	at, found := s.script(x.SHA)
 	switch {
 	case found && (x.Spare || !s.scripts[at].Spare):
@@ -74,9 +74,9 @@ func (m *Machine) loadScript(c *Command, _ *item, dst []byte) []byte {
 		s.lasting.Sub(s.scripts[at].sum())
 		s.scripts[at] = x
 	case len(source) > maxScriptBytes:
-		return m.refuse(dst, "ERR script of %d bytes, at most %d", len(source), maxScriptBytes)
+		return ex.refuse(dst, "ERR script of %d bytes, at most %d", len(source), maxScriptBytes)
 	case !s.makeRoom(len(source)):
-		return m.refuse(dst, "ERR %d scripts with %d bytes are loaded, at most %d with %d; SCRIPT FLUSH removes them",
+		return ex.refuse(dst, "ERR %d scripts with %d bytes are loaded, at most %d with %d; SCRIPT FLUSH removes them",
 			len(s.scripts), s.scriptBytes, maxScripts, maxScriptsBytes)
 	default:
 		x.Source = string(source)
@@ -126,8 +126,8 @@ func (s *state) makeRoom(bytes int) bool {
 	return true
 }
 
-func (m *Machine) flushScripts(_ *Command, _ *item, dst []byte) []byte {
-	s := m.st
+func (ex *executor) flushScripts(_ *Command, _ *item, dst []byte) []byte {
+	s := ex.st
 	s.saveScripts()
 	for i := range s.scripts {
 		s.lasting.Sub(s.scripts[i].sum())
@@ -137,11 +137,11 @@ func (m *Machine) flushScripts(_ *Command, _ *item, dst []byte) []byte {
 }
 
 // knownScripts answers for each name whether the script is loaded.
-func (m *Machine) knownScripts(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) knownScripts(c *Command, _ *item, dst []byte) []byte {
 	dst = appendArray(dst, len(c.Args))
 	for _, sha := range c.Args {
 		known := int64(0)
-		if _, found := m.st.script(strings.ToLower(string(sha))); found {
+		if _, found := ex.st.script(strings.ToLower(string(sha))); found {
 			known = 1
 		}
 		dst = appendInt(dst, known)
@@ -185,7 +185,7 @@ func (r *source) scripts(s *state) {
 		x.SHA = hex.EncodeToString(h[:])
 		s.scriptBytes += len(x.Source)
 		if n := len(s.scripts); spare > 1 || n > 0 && s.scripts[n-1].SHA >= x.SHA ||
-			x.Version == 0 || x.Version > uint64(s.applied.Index) || s.scriptBytes > maxScriptsBytes {
+			x.Version == 0 || x.Version > uint64(s.Applied.Index) || s.scriptBytes > maxScriptsBytes {
 			r.Fail(codec.Malformed("script %s: order, version %d or size", x.SHA, x.Version))
 			return
 		}

@@ -19,34 +19,34 @@ const FlagRadius Flags = 1
 func init() {
 	register([]operation{
 		{op: OpZStore, name: "geosearchstore", level: collectionLevel, class: classWrite, flags: FlagRadius, least: 1, most: unbounded,
-			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*Machine).storeFound},
+			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*executor).storeFound},
 		{op: OpZSearch, name: "geosearch", level: collectionLevel, class: classRead, least: 1, most: unbounded, key: zsetKey,
-			traits: variesByCPU, run: (*Machine).search},
+			traits: variesByCPU, run: (*executor).search},
 	})
 }
 
 // OnSearch makes f answer searches. It appends a result to dst, and keeps nothing of what it was given.
 func (m *Machine) OnSearch(f func(s Scores, question [][]byte, dst []byte) []byte) { m.searcher = f }
 
-func (m *Machine) search(c *Command, it *item, dst []byte) []byte {
-	if m.searcher == nil {
+func (ex *executor) search(c *Command, it *item, dst []byte) []byte {
+	if ex.searcher == nil {
 		return appendError(dst, "ERR nobody searches here")
 	}
-	z, fault := it.zset(), ""
-	begin, before := len(dst), m.steps
-	dst = m.searcher(Scores{m, &z, it != nil, &fault}, c.Args[1:], dst)
+	z, fault := it.ZSet(), ""
+	begin, before := len(dst), ex.steps
+	dst = ex.searcher(Scores{ex, &z, it != nil, &fault}, c.Args[1:], dst)
 	if fault != "" {
-		m.steps = before
+		ex.steps = before
 		return appendError(dst[:begin], fault)
 	}
-	if len(dst)-begin > m.maxReply() {
-		return m.refuse(dst[:begin], "ERR these members are more than %d bytes; use COUNT", m.maxReply())
+	if len(dst)-begin > ex.maxReply() {
+		return ex.refuse(dst[:begin], "ERR these members are more than %d bytes; use COUNT", ex.maxReply())
 	}
 	return dst
 }
 
 // storeFound stores what a search found.
-func (m *Machine) storeFound(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) storeFound(c *Command, _ *item, dst []byte) []byte {
 	pairs := c.Args[1:]
 	if len(pairs)%2 != 0 {
 		return appendError(dst, errSyntax)
@@ -68,5 +68,5 @@ func (m *Machine) storeFound(c *Command, _ *item, dst []byte) []byte {
 	if c.Flags&FlagRadius != 0 {
 		event = "georadiusstore"
 	}
-	return m.zstore(c.Args[0], list, event, dst)
+	return ex.zstore(c.Args[0], list, event, dst)
 }

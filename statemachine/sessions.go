@@ -40,11 +40,11 @@ type kept struct {
 
 func init() {
 	register([]operation{
-		{op: OpSessionOpen, name: "session-open", level: 1, class: classSession, frees: true, run: (*Machine).sessionCommand},
-		{op: OpSessionKeep, name: "session-keep", level: 1, class: classSession, frees: true, run: (*Machine).sessionCommand},
-		{op: OpSessionClose, name: "session-close", level: 1, class: classSession, frees: true, run: (*Machine).sessionCommand},
-		{op: OpOnce, name: "once", level: 1, class: classOnce, least: 1, most: 1, run: (*Machine).once},
-		{op: OpSession, name: "session", level: 1, class: classRead, noScript: true, run: (*Machine).lastSequence},
+		{op: OpSessionOpen, name: "session-open", level: 1, class: classSession, frees: true, control: (*Machine).sessionCommand},
+		{op: OpSessionKeep, name: "session-keep", level: 1, class: classSession, frees: true, control: (*Machine).sessionCommand},
+		{op: OpSessionClose, name: "session-close", level: 1, class: classSession, frees: true, control: (*Machine).sessionCommand},
+		{op: OpOnce, name: "once", level: 1, class: classOnce, least: 1, most: 1, control: (*Machine).once},
+		{op: OpSession, name: "session", level: 1, class: classRead, noScript: true, control: (*Machine).lastSequence},
 	})
 }
 
@@ -74,7 +74,7 @@ func (s *state) session(id int64) *session {
 	if e == nil && s.below != nil {
 		e = s.lentSession(uint64(id))
 	}
-	if e == nil || s.idleAt(e) <= s.now {
+	if e == nil || s.idleAt(e) <= s.Now {
 		return nil
 	}
 	return e
@@ -86,7 +86,7 @@ func (s *state) openSession() *session {
 	if int64(s.sessions.Len()) >= s.limits.Sessions {
 		s.removeSession(s.oldest)
 	}
-	e := &session{id: uint64(s.applied.Index), used: uint64(s.applied.Index), usedAt: s.now}
+	e := &session{id: uint64(s.Applied.Index), used: uint64(s.Applied.Index), usedAt: s.Now}
 	s.sessions.Set(e.id, e)
 	s.sessionBytes += sessionFootprint
 	s.link(e)
@@ -98,7 +98,7 @@ func (s *state) openSession() *session {
 func (s *state) touch(e *session) {
 	s.view.keepSession(e)
 	s.lasting.Sub(e.head())
-	e.used, e.usedAt = uint64(s.applied.Index), s.now
+	e.used, e.usedAt = uint64(s.Applied.Index), s.Now
 	s.lasting.Add(e.head())
 	s.unlink(e)
 	s.link(e)
@@ -116,7 +116,7 @@ func (s *state) removeSession(e *session) {
 func (s *state) sweepSessions(limit int) {
 	for range limit {
 		e := s.oldest
-		if e == nil || s.idleAt(e) > s.now && int64(s.sessions.Len()) <= s.limits.Sessions {
+		if e == nil || s.idleAt(e) > s.Now && int64(s.sessions.Len()) <= s.limits.Sessions {
 			return
 		}
 		s.removeSession(e)
@@ -234,4 +234,16 @@ func (m *Machine) lastSequence(c *Command, _ *item, dst []byte) []byte {
 		return appendInt(dst, int64(e.last))
 	}
 	return appendExpired(dst, c.Num)
+}
+
+// lentSession copies a session from the state below.
+func (s *state) lentSession(id uint64) *session {
+	below, ok := s.below.sessions.Get(id)
+	if !ok {
+		return nil
+	}
+	e := below.clone()
+	s.sessions.Set(e.id, e)
+	s.link(e)
+	return e
 }

@@ -6,37 +6,38 @@ import (
 
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // How sets are combined. Costs are those of Redis: an intersection goes through the smallest set, a difference
 // through the first or through all, whichever is less.
 
 // setsOf finds the sets under the keys, each once. A missing one is empty.
-func (m *Machine) setsOf(keys [][]byte) (list []collection.Set, fault string) {
+func (ex *executor) setsOf(keys [][]byte) (list []collection.Set, fault string) {
 	seen := make(map[string]struct{}, len(keys))
 	for _, key := range keys {
 		if _, again := seen[codec.StringOf(key)]; again {
 			continue
 		}
 		seen[codec.StringOf(key)] = struct{}{}
-		it, live := m.findCounted(key)
+		it, live := ex.findCounted(key)
 		if !live {
 			it = nil
-		} else if it.kind() != collection.KindSet {
+		} else if it.Kind() != collection.KindSet {
 			return nil, errWrongType
 		}
-		list = append(list, it.set())
+		list = append(list, it.Set())
 	}
 	return list, ""
 }
 
 // intersect calls f with the members that all sets have, until it says false.
-func (m *Machine) intersect(list []collection.Set, f func(member []byte) bool) (fault string) {
-	before := m.steps
+func (ex *executor) intersect(list []collection.Set, f func(member []byte) bool) (fault string) {
+	before := ex.steps
 	least := slices.MinFunc(list, func(a, b collection.Set) int { return cmp.Compare(a.Len(), b.Len()) })
 	least.Each(func(member, _ []byte) bool {
-		if fault = m.goThrough(int64(len(list))); fault != "" {
-			m.steps = before
+		if fault = ex.goThrough(int64(len(list))); fault != "" {
+			ex.steps = before
 			return false
 		}
 		for _, s := range list {
@@ -49,37 +50,37 @@ func (m *Machine) intersect(list []collection.Set, f func(member []byte) bool) (
 	return fault
 }
 
-func (m *Machine) sinter(c *Command, _ *item, dst []byte) []byte {
-	list, fault := m.setsOf(c.Args)
+func (ex *executor) sinter(c *Command, _ *item, dst []byte) []byte {
+	list, fault := ex.setsOf(c.Args)
 	if fault != "" {
 		return appendError(dst, fault)
 	}
 	if c.Flags&FlagCount != 0 {
 		n := int64(0)
-		if fault = m.intersect(list, func([]byte) bool { n++; return n != c.Num }); fault != "" {
+		if fault = ex.intersect(list, func([]byte) bool { n++; return n != c.Num }); fault != "" {
 			return appendError(dst, fault)
 		}
 		return appendInt(dst, n)
 	}
 	var found [][]byte
 	size := 0
-	fault = m.intersect(list, func(member []byte) bool {
+	fault = ex.intersect(list, func(member []byte) bool {
 		found = append(found, member)
 		size += len(member) + collection.FieldOverhead
-		return size <= m.maxReply()
+		return size <= ex.maxReply()
 	})
 	if fault != "" {
 		return appendError(dst, fault)
 	}
-	if size > m.maxReply() {
-		return m.refuse(dst, "ERR the members are more than %d bytes; use SINTERSTORE and SSCAN", m.maxReply())
+	if size > ex.maxReply() {
+		return ex.refuse(dst, "ERR the members are more than %d bytes; use SINTERSTORE and SSCAN", ex.maxReply())
 	}
 	return appendMembers(dst, found)
 }
 
 // combine returns the union of the sets under the keys, or with FlagInter their intersection, or with FlagDiff their difference.
-func (m *Machine) combine(how Flags, keys [][]byte) (out collection.Set, fault string) {
-	list, fault := m.setsOf(keys)
+func (ex *executor) combine(how Flags, keys [][]byte) (out collection.Set, fault string) {
+	list, fault := ex.setsOf(keys)
 	if fault != "" {
 		return out, fault
 	}
@@ -89,69 +90,69 @@ func (m *Machine) combine(how Flags, keys [][]byte) (out collection.Set, fault s
 	}
 	switch how {
 	case 0:
-		if fault = m.goThrough(all); fault != "" {
+		if fault = ex.goThrough(all); fault != "" {
 			return out, fault
 		}
 		return collection.Union(list), ""
 	case FlagInter:
-		out = collection.SetFrom(func(f func([]byte) bool) { fault = m.intersect(list, f) })
+		out = collection.SetFrom(func(f func([]byte) bool) { fault = ex.intersect(list, f) })
 		return out, fault
 	}
 	if slices.ContainsFunc(keys[1:], func(key []byte) bool { return string(key) == string(keys[0]) }) {
 		return collection.Set{Content: new(collection.Content)}, "" // without itself nothing is left
 	}
-	if fault = m.goThrough(min(all, int64(list[0].Len())*int64(len(list)))); fault != "" {
+	if fault = ex.goThrough(min(all, int64(list[0].Len())*int64(len(list)))); fault != "" {
 		return out, fault
 	}
 	return collection.Subtract(list[0], list[1:]), ""
 }
 
-func (m *Machine) sunion(c *Command, _ *item, dst []byte) []byte {
-	return m.combined(c, 0, dst)
+func (ex *executor) sunion(c *Command, _ *item, dst []byte) []byte {
+	return ex.combined(c, 0, dst)
 }
 
-func (m *Machine) sdiff(c *Command, _ *item, dst []byte) []byte {
-	return m.combined(c, FlagDiff, dst)
+func (ex *executor) sdiff(c *Command, _ *item, dst []byte) []byte {
+	return ex.combined(c, FlagDiff, dst)
 }
 
-func (m *Machine) sunionStore(c *Command, _ *item, dst []byte) []byte {
-	return m.setStore(c, 0, dst)
+func (ex *executor) sunionStore(c *Command, _ *item, dst []byte) []byte {
+	return ex.setStore(c, 0, dst)
 }
 
-func (m *Machine) sinterStore(c *Command, _ *item, dst []byte) []byte {
-	return m.setStore(c, FlagInter, dst)
+func (ex *executor) sinterStore(c *Command, _ *item, dst []byte) []byte {
+	return ex.setStore(c, FlagInter, dst)
 }
 
-func (m *Machine) sdiffStore(c *Command, _ *item, dst []byte) []byte {
-	return m.setStore(c, FlagDiff, dst)
+func (ex *executor) sdiffStore(c *Command, _ *item, dst []byte) []byte {
+	return ex.setStore(c, FlagDiff, dst)
 }
 
 // combined answers a union or a difference.
-func (m *Machine) combined(c *Command, how Flags, dst []byte) []byte {
+func (ex *executor) combined(c *Command, how Flags, dst []byte) []byte {
 	sources := c.Args
 	if how == FlagDiff {
 		sources = sources[:1]
 	}
-	if fault := m.needScratch(c.Op, m.st.setBytes(sources)); fault != "" {
+	if fault := ex.needScratch(c.Op, ex.st.setBytes(sources)); fault != "" {
 		return appendError(dst, fault)
 	}
-	s, fault := m.combine(how, c.Args)
+	s, fault := ex.combine(how, c.Args)
 	if fault != "" {
 		return appendError(dst, fault)
 	}
-	if s.Bytes() > int64(m.maxReply()) {
-		return m.refuse(dst, "ERR the members are %d bytes, a reply can have %d; use %vSTORE and SSCAN", s.Bytes(), m.maxReply(), c.Op)
+	if s.Bytes() > int64(ex.maxReply()) {
+		return ex.refuse(dst, "ERR the members are %d bytes, a reply can have %d; use %vSTORE and SSCAN", s.Bytes(), ex.maxReply(), c.Op)
 	}
 	return appendSet(dst, s)
 }
 
 // setStore replaces what the first key holds, and answers how many members there are.
-func (m *Machine) setStore(c *Command, how Flags, dst []byte) []byte {
-	s, fault := m.combine(how, c.Args[1:])
+func (ex *executor) setStore(c *Command, how Flags, dst []byte) []byte {
+	s, fault := ex.combine(how, c.Args[1:])
 	if fault != "" {
 		return appendError(dst, fault)
 	}
-	if dst, bad := m.replace(c.Args[0], *s.Content, c.Op.String(), ofSets, dst); bad {
+	if dst, bad := ex.replace(c.Args[0], *s.Content, c.Op.String(), store.OfSets, dst); bad {
 		return dst
 	}
 	return appendInt(dst, int64(s.Len()))

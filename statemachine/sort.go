@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // Operations that sort the elements of a list, set or sorted set. The pattern by says what by; see lookup for it and get.
@@ -32,14 +33,14 @@ type sorted struct {
 
 func init() {
 	register([]operation{
-		{op: OpSort, name: "sort", level: collectionLevel, class: classRead, flags: FlagDesc | FlagAlpha | FlagBy, least: 2, most: unbounded, run: (*Machine).sort},
+		{op: OpSort, name: "sort", level: collectionLevel, class: classRead, flags: FlagDesc | FlagAlpha | FlagBy, least: 2, most: unbounded, run: (*executor).sort},
 		{op: OpSortStore, name: "sort", level: collectionLevel, class: classWrite, flags: FlagDesc | FlagAlpha | FlagBy, least: 3, most: unbounded,
-			edits: noKeys, growth: adds(sortGrowth), undo: undoKey, run: (*Machine).sortStore},
+			edits: noKeys, growth: adds(sortGrowth), undo: undoKey, run: (*executor).sortStore},
 	})
 }
 
-func (m *Machine) sort(c *Command, _ *item, dst []byte) []byte {
-	list, fault := m.sorted(c, c.Args[0], c.Args[1], c.Args[2:])
+func (ex *executor) sort(c *Command, _ *item, dst []byte) []byte {
+	list, fault := ex.sorted(c, c.Args[0], c.Args[1], c.Args[2:])
 	if fault != "" {
 		return appendError(dst, fault)
 	}
@@ -54,8 +55,8 @@ func (m *Machine) sort(c *Command, _ *item, dst []byte) []byte {
 	return dst
 }
 
-func (m *Machine) sortStore(c *Command, _ *item, dst []byte) []byte {
-	found, fault := m.sorted(c, c.Args[1], c.Args[2], c.Args[3:])
+func (ex *executor) sortStore(c *Command, _ *item, dst []byte) []byte {
+	found, fault := ex.sorted(c, c.Args[1], c.Args[2], c.Args[3:])
 	if fault != "" {
 		return appendError(dst, fault)
 	}
@@ -63,21 +64,21 @@ func (m *Machine) sortStore(c *Command, _ *item, dst []byte) []byte {
 	if len(found) > 0 {
 		out.Push(found, true)
 	}
-	if dst, bad := m.replace(c.Args[0], *out.Content, "sortstore", ofLists, dst); bad {
+	if dst, bad := ex.replace(c.Args[0], *out.Content, "sortstore", store.OfLists, dst); bad {
 		return dst
 	}
 	return appendInt(dst, int64(len(found)))
 }
 
 // sorted is what a command answers or stores: nil for values that are missing.
-func (m *Machine) sorted(c *Command, key, by []byte, get [][]byte) (out [][]byte, fault string) {
-	it, live := m.findCounted(key)
+func (ex *executor) sorted(c *Command, key, by []byte, get [][]byte) (out [][]byte, fault string) {
+	it, live := ex.findCounted(key)
 	if !live {
 		return nil, ""
 	}
 	how := c.Flags
 	aside := how&FlagBy != 0 && bytes.IndexByte(by, '*') < 0 // BY nosort: as they are
-	if aside && it.kind() == collection.KindSet && (!c.Op.ReadOnly() || m.st.below != nil) {
+	if aside && it.Kind() == collection.KindSet && (!c.Op.ReadOnly() || ex.st.below != nil) {
 		// A set has no order. What is stored, or a script goes on with, gets one.
 		aside, how = false, how&^FlagBy|FlagAlpha
 	}
@@ -94,23 +95,23 @@ func (m *Machine) sorted(c *Command, key, by []byte, get [][]byte) (out [][]byte
 	if !aside {
 		steps = int64(n)
 	}
-	if fault = m.tooMuch(steps, to-from, it.size()/int64(max(n, 1)), by, get); fault != "" {
+	if fault = ex.tooMuch(steps, to-from, it.Size()/int64(max(n, 1)), by, get); fault != "" {
 		return nil, fault
 	}
-	if fault = m.goThrough(max(steps, (to-from)*int64(len(get)))); fault != "" {
+	if fault = ex.goThrough(max(steps, (to-from)*int64(len(get)))); fault != "" {
 		return nil, fault + " with LIMIT, and BY nosort"
 	}
-	if fault = m.needScratch(c.Op, steps*sortScratch+(to-from)*int64(max(len(get), 1))*listedScratch); fault != "" {
+	if fault = ex.needScratch(c.Op, steps*sortScratch+(to-from)*int64(max(len(get), 1))*listedScratch); fault != "" {
 		return nil, fault
 	}
-	m.st.charge(steps * (it.size() / int64(max(n, 1))))
+	ex.st.Charge(steps * (it.Size() / int64(max(n, 1))))
 	all := make([]sorted, 0, steps)
 	take := func(name []byte) { all = append(all, sorted{name: given(name)}) }
 	if aside {
 		each(int(from), int(to), take)
 	} else {
 		each(0, n, take)
-		if !m.arrange(all, how, by) {
+		if !ex.arrange(all, how, by) {
 			return nil, "ERR One or more scores can't be converted into double"
 		}
 		all = all[from:to]
@@ -122,28 +123,28 @@ func (m *Machine) sorted(c *Command, key, by []byte, get [][]byte) (out [][]byte
 			size += len(all[i].name)
 		}
 		for _, pattern := range get {
-			value, ok := m.lookup(pattern, all[i].name)
+			value, ok := ex.lookup(pattern, all[i].name)
 			if !ok && !c.Op.ReadOnly() {
 				value = []byte{}
 			}
 			out = append(out, value)
 			size += len(value)
 		}
-		if size > m.maxReply() {
-			return nil, m.refusal("ERR the sorted values are more than %d bytes; ask for fewer with LIMIT", m.maxReply())
+		if size > ex.maxReply() {
+			return nil, ex.refusal("ERR the sorted values are more than %d bytes; ask for fewer with LIMIT", ex.maxReply())
 		}
 	}
 	return out, ""
 }
 
 // tooMuch refuses what would take too long: so many elements to be sorted, of which so many are answered, of a length.
-func (m *Machine) tooMuch(steps, wanted, length int64, by []byte, get [][]byte) string {
+func (ex *executor) tooMuch(steps, wanted, length int64, by []byte, get [][]byte) string {
 	size := steps * (length + int64(len(by)))
 	for _, pattern := range get {
 		size += wanted * (length + int64(len(pattern)))
 	}
 	if size > maxReply {
-		return m.refusal("ERR SORT would go through %d bytes of elements and patterns, at most %d; ask for fewer with LIMIT, and BY nosort", size, maxReply)
+		return ex.refusal("ERR SORT would go through %d bytes of elements and patterns, at most %d; ask for fewer with LIMIT, and BY nosort", size, maxReply)
 	}
 	return ""
 }
@@ -159,9 +160,9 @@ func given(b []byte) []byte {
 // elements counts what a key holds, and tells how to go through it from one place to before another. Only lists and
 // sorted sets can be gone through from their end.
 func elements(it *item, back bool) (n int, each func(from, to int, f func(name []byte)), fault string) {
-	switch it.kind() {
+	switch it.Kind() {
 	case collection.KindSet:
-		s := it.set()
+		s := it.Set()
 		return s.Len(), func(from, to int, f func([]byte)) {
 			i := 0
 			s.Members(func(member []byte) bool {
@@ -173,7 +174,7 @@ func elements(it *item, back bool) (n int, each func(from, to int, f func(name [
 			})
 		}, ""
 	case collection.KindList:
-		l := it.list()
+		l := it.List()
 		n = l.Len()
 		return n, func(from, to int, f func([]byte)) {
 			if from >= to {
@@ -192,7 +193,7 @@ func elements(it *item, back bool) (n int, each func(from, to int, f func(name [
 			}
 		}, ""
 	case collection.KindZSet:
-		z := it.zset()
+		z := it.ZSet()
 		n = z.Len()
 		return n, func(from, to int, f func([]byte)) {
 			if back {
@@ -205,12 +206,12 @@ func elements(it *item, back bool) (n int, each func(from, to int, f func(name [
 }
 
 // arrange sorts elements. It returns false if something to sort by is no number.
-func (m *Machine) arrange(all []sorted, how Flags, by []byte) bool {
+func (ex *executor) arrange(all []sorted, how Flags, by []byte) bool {
 	numbers := true
 	for i := range all {
 		x := &all[i]
 		if x.by = x.name; how&FlagBy != 0 {
-			x.by, _ = m.lookup(by, x.name)
+			x.by, _ = ex.lookup(by, x.name)
 		}
 		if x.by != nil && how&FlagAlpha == 0 {
 			var ok bool
@@ -264,7 +265,7 @@ func parseWeight(b []byte) (collection.Score, bool) {
 //	#            the element
 //	a_*          the string of the key with the element in place of the star
 //	a_*->field   the field of the hash there
-func (m *Machine) lookup(pattern, element []byte) (value []byte, ok bool) {
+func (ex *executor) lookup(pattern, element []byte) (value []byte, ok bool) {
 	if string(pattern) == "#" {
 		return element, true
 	}
@@ -276,14 +277,14 @@ func (m *Machine) lookup(pattern, element []byte) (value []byte, ok bool) {
 	if isHash = isHash && len(field) > 0; !isHash {
 		name = behind
 	}
-	it, live := m.findCounted(slices.Concat(before, element, name))
+	it, live := ex.findCounted(slices.Concat(before, element, name))
 	switch {
 	case !live:
 		return nil, false
-	case isHash && it.kind() == collection.KindHash:
-		value, ok = it.dict().Get(field)
-	case !isHash && it.kind() == collection.KindString:
-		value = it.value()
+	case isHash && it.Kind() == collection.KindHash:
+		value, ok = it.Dict().Get(field)
+	case !isHash && it.Kind() == collection.KindString:
+		value = it.Value()
 	default:
 		return nil, false
 	}

@@ -69,7 +69,7 @@ func TestSortIsBounded(t *testing.T) {
 		{false, [][]byte{long[:9]}},
 		{true, [][]byte{long}},
 	} {
-		if got := new(Machine).tooMuch(1<<20, 1<<20, 20, nil, tc.get); strings.HasPrefix(got, "ERR SORT") != tc.refused {
+		if got := new(executor).tooMuch(1<<20, 1<<20, 20, nil, tc.get); strings.HasPrefix(got, "ERR SORT") != tc.refused {
 			t.Errorf("%d patterns: %q", len(tc.get), got)
 		}
 	}

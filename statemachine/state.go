@@ -7,7 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
-	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // millisecond in the unit of raft.Time.
@@ -16,8 +16,8 @@ const millisecond = 1_000_000
 // Removal is bounded, so that one entry never pays for a million deadlines that
 // passed at once. What is due is invisible from the first moment all the same.
 const (
-	removePerEntry = 64   // keys, and as many sessions
-	removePerTick  = 1024 // by OpTick, which has nothing else to do
+	removePerEntry = 64             // keys, and as many sessions
+	removePerTick  = store.MaxSweep // by OpTick, which has nothing else to do
 )
 
 // birthBuckets is how many groups of keys births tells apart: see state.watchToken.
@@ -33,20 +33,17 @@ const birthBuckets = 4096
 //	the list from oldest to newest holds all sessions, ascending by used and by usedAt
 //	lasting is the sum of all elements of sessions, users and scripts, birthSum that of births
 type state struct {
-	applied raft.EntryID
-	now     raft.Time
-	offset  int64     // cluster time minus log time in milliseconds, see clock.go
-	readAt  raft.Time // not replicated: set only during QueryAt
-	level   uint32    // in force, see level.go
+	store.Store // the keys, with the index and time of the last entry
+
+	offset int64     // cluster time minus log time in milliseconds, see clock.go
+	readAt raft.Time // not replicated: set only during QueryAt
+	level  uint32    // in force; only setLevel changes it
 
 	budgets  budgets
 	limits   Limits
 	settings codec.Sum // of limits
 	memory   MemorySettings
 	tracking tracking
-
-	*keyspace             // the selected database
-	databases []*keyspace // ascending by number
 
 	sessions       btree.Map[uint64, *session]
 	oldest, newest *session // by last use
@@ -68,21 +65,14 @@ type state struct {
 	lasting codec.Sum // of sessions, users and scripts
 	view    *view     // nil if not frozen
 
-	work    int64 // see charge
-	retired int64 // bytes of pages that left the state since the last Change
-
-	spareContent *collection.Content // saves edit an allocation; may be nil
-
-	journal journal // of the running transaction
-
 	observe func(Change) // nil if nobody wants to know
+	held    heldChanges  // of the running transaction
 
-	below *state // nil unless this state lies over another one: see overlay.go
-
-	deferred map[*item]*deferredRemoval // nil unless a removal was deferred: see deferred.go
-	stale    *deferredRemoval           // of a key that the running command looked up
-	inPlace  *inPlace                   // nil unless a view changes the state below it: see inplace.go
+	below *state // nil unless this state is the overlay of a View
 }
+
+// item is a key with its value.
+type item = store.Item
 
 func newState(l Limits) *state {
 	s := &state{
@@ -90,36 +80,19 @@ func newState(l Limits) *state {
 		limits:   l,
 		settings: l.sum(),
 	}
-	s.keyspace = s.database(0)
+	s.Init(listener{s})
 	return s
 }
 
-// nowMillis is the last whole millisecond of log time: a deadline up to it has passed.
-func (s *state) nowMillis() int64 { return int64(s.now) / millisecond }
-
-// due tells whether the deadline has passed: the key is invisible.
-func (s *state) due(it *item) bool { return it.deadline != 0 && it.deadline <= s.nowMillis() }
-
 // advance moves to the next entry.
 func (s *state) advance(e raft.Entry) {
-	s.applied = e.EntryID
-	s.now = max(s.now, e.Time)
+	s.Applied = e.EntryID
+	s.Now = max(s.Now, e.Time)
 }
 
-// sweep removes at most limit keys that are due, in the order of their
-// deadlines, and as many sessions.
+// sweep removes at most limit expired keys, fields and sessions each.
 func (s *state) sweep(limit int) {
-	now := s.nowMillis()
-	for range limit {
-		it, db := s.nextExpiry()
-		if it == nil || it.deadline > now {
-			break
-		}
-		selected := s.use(db)
-		s.expire(it)
-		s.use(selected)
-	}
-	s.sweepFields(limit)
+	s.Sweep(limit)
 	s.sweepSessions(limit)
 }
 
@@ -127,14 +100,22 @@ func (s *state) sweep(limit int) {
 func (s *state) deadline() (raft.Time, bool) {
 	first, found := raft.Time(math.MaxInt64), false
 	// A deadline that log time can't reach is none.
-	if it, _ := s.nextExpiry(); it != nil && it.deadline <= math.MaxInt64/millisecond {
-		first, found = raft.Time(it.deadline*millisecond), true
-	}
-	if t, _ := s.nextFieldExpiry(); t.it != nil && t.deadline <= math.MaxInt64/millisecond {
-		first, found = min(first, raft.Time(t.deadline*millisecond)), true
+	if ms := s.NextDeadline(); ms <= math.MaxInt64/millisecond {
+		first, found = raft.Time(ms*millisecond), true
 	}
 	if s.oldest != nil {
 		first, found = min(first, s.idleAt(s.oldest)), true
 	}
 	return first, found
+}
+
+// lieOver makes s an empty overlay on another state, as that is now.
+func (s *state) lieOver(below *state) {
+	*s = state{
+		offset: below.offset, level: below.level, limits: below.limits, budgets: below.budgets, memory: below.memory,
+		scripts: below.scripts, scriptBytes: below.scriptBytes, libraries: below.libraries,
+		waits: below.waits.clone(),
+		below: below,
+	}
+	s.BeginOverlay(&below.Store, listener{s})
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // xsetID moves the last id, and the numbers that XINFO tells.
-func (m *Machine) xsetID(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) xsetID(c *Command, it *item, dst []byte) []byte {
 	last, ok := stream.ParseID(c.Args[1], 0)
 	var removed stream.ID
 	if len(c.Args[2]) > 0 && ok {
@@ -19,15 +19,15 @@ func (m *Machine) xsetID(c *Command, it *item, dst []byte) []byte {
 	case it == nil:
 		return appendError(dst, errNoKey)
 	}
-	if it.stream().Length > 0 {
-		if it.stream().HasAbove(last) {
+	if it.Stream().Length > 0 {
+		if it.Stream().HasAbove(last) {
 			return appendError(dst, "ERR The ID specified in XSETID is smaller than the target stream top item")
 		}
-		if c.Num >= 0 && c.Num < int64(it.stream().Length) {
+		if c.Num >= 0 && c.Num < int64(it.Stream().Length) {
 			return appendError(dst, "ERR The entries_added specified in XSETID is smaller than the target stream length")
 		}
 	}
-	m.editGroups(it, c.Args[0], "xsetid", func(s *stream.Stream) {
+	ex.editGroups(it, c.Args[0], "xsetid", func(s *stream.Stream) {
 		s.Last = last
 		if c.Num >= 0 {
 			s.Added = c.Num
@@ -58,11 +58,11 @@ func (i *info) numbers(s *stream.Stream) {
 	i.id("recorded-first-entry-id", s.FirstID())
 }
 
-func (m *Machine) xinfo(_ *Command, it *item, dst []byte) []byte {
+func (ex *executor) xinfo(_ *Command, it *item, dst []byte) []byte {
 	if it == nil {
 		return appendError(dst, errNoKey)
 	}
-	s := it.stream()
+	s := it.Stream()
 	i := info{appendArray(dst, 20)}
 	i.numbers(s)
 	i.int("groups", int64(s.GroupCount()))
@@ -78,23 +78,23 @@ func (m *Machine) xinfo(_ *Command, it *item, dst []byte) []byte {
 }
 
 // xinfoFull answers all that is known, of each list the first ones.
-func (m *Machine) xinfoFull(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) xinfoFull(c *Command, it *item, dst []byte) []byte {
 	if it == nil {
 		return appendError(dst, errNoKey)
 	}
-	s, start := it.stream(), len(dst)
-	groups := groupsInfo{st: m.st, of: s, count: c.Num, most: m.maxReply(), sizing: true}
+	s, start := it.Stream(), len(dst)
+	groups := groupsInfo{st: ex.st, of: s, count: c.Num, most: ex.maxReply(), sizing: true}
 	groups.all()
 	i := info{appendArray(dst, 18)}
 	i.numbers(s)
-	p := m.newPage(c.Num)
+	p := ex.newPage(c.Num)
 	p.trailing = min(groups.size(), groups.most)
 	p.fill(func() { s.Ascend(stream.MinID, p.add) })
 	i.name("entries")
 	i.b = p.append(i.b)
 	i.list("groups", s.GroupCount())
-	if s.HadGroups() && p.full || s.GroupCount() > 0 && len(i.b)-start+groups.size() > m.maxReply() {
-		return m.refuse(i.b[:start], "ERR this is more than %d bytes; use COUNT", m.maxReply())
+	if s.HadGroups() && p.full || s.GroupCount() > 0 && len(i.b)-start+groups.size() > ex.maxReply() {
+		return ex.refuse(i.b[:start], "ERR this is more than %d bytes; use COUNT", ex.maxReply())
 	}
 	if groups.dropped == 0 {
 		return append(i.b, groups.b...)
@@ -191,11 +191,11 @@ func (i *info) progress(s *stream.Stream, g *stream.Group) {
 	}
 }
 
-func (m *Machine) xgroups(_ *Command, it *item, dst []byte) []byte {
+func (ex *executor) xgroups(_ *Command, it *item, dst []byte) []byte {
 	if it == nil {
 		return appendError(dst, errNoKey)
 	}
-	s := it.stream()
+	s := it.Stream()
 	i := info{appendArray(dst, s.GroupCount())}
 	s.EachGroup(func(g stream.Group) bool {
 		i.b = appendArray(i.b, 12)
@@ -210,7 +210,7 @@ func (m *Machine) xgroups(_ *Command, it *item, dst []byte) []byte {
 	return i.b
 }
 
-func (m *Machine) xconsumers(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) xconsumers(c *Command, it *item, dst []byte) []byte {
 	if it == nil {
 		return appendError(dst, errNoKey)
 	}
@@ -218,7 +218,7 @@ func (m *Machine) xconsumers(c *Command, it *item, dst []byte) []byte {
 	if !there {
 		return appendNoGroup(dst, c.Args[0], c.Args[1])
 	}
-	members, now := it.stream().Members(&g), m.clock(c.Args[2])
+	members, now := it.Stream().Members(&g), ex.clock(c.Args[2])
 	i := info{appendArray(dst, len(members))}
 	for _, x := range members {
 		i.b = appendArray(i.b, 6)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 	"github.com/raftkv/raftkv/statemachine/internal/stream"
 )
 
@@ -54,24 +55,24 @@ func init() {
 	const trims = FlagMaxLen | FlagMinID | FlagWhole
 	register([]operation{
 		{op: OpXAdd, name: "xadd", level: collectionLevel, class: classWrite, flags: trims | FlagLook, least: 5, most: unbounded, key: streamKey,
-			edits: firstKey, growth: addsArguments, undo: undoEnds, run: (*Machine).xadd},
+			edits: firstKey, growth: addsArguments, undo: undoEnds, run: (*executor).xadd},
 		{op: OpXDel, name: "xdel", level: collectionLevel, class: classWrite, least: 2, most: unbounded, key: streamKey, frees: true,
-			edits: firstKey, growth: addsNothing, undo: undoXDel, traits: neverRefused, run: (*Machine).xdel},
+			edits: firstKey, growth: addsNothing, undo: undoXDel, traits: neverRefused, run: (*executor).xdel},
 		{op: OpXTrim, name: "xtrim", level: collectionLevel, class: classWrite, flags: trims, least: 2, most: 2, key: streamKey, frees: true,
-			edits: firstKey, growth: addsNothing, undo: undoEnds, traits: neverRefused, run: (*Machine).xtrim},
+			edits: firstKey, growth: addsNothing, undo: undoEnds, traits: neverRefused, run: (*executor).xtrim},
 		{op: OpXLen, name: "xlen", level: collectionLevel, class: classRead, least: 1, most: 1, key: streamKey,
-			traits: neverRefused | countsElements, run: (*Machine).xlen},
-		{op: OpXRange, name: "xrange", level: collectionLevel, class: classRead, flags: FlagReverse, least: 3, most: 3, key: streamKey, run: (*Machine).xrange},
+			traits: neverRefused | countsElements, run: (*executor).xlen},
+		{op: OpXRange, name: "xrange", level: collectionLevel, class: classRead, flags: FlagReverse, least: 3, most: 3, key: streamKey, run: (*executor).xrange},
 		{op: OpXRead, name: "xread", level: collectionLevel, class: classRead, least: 2, most: unbounded, step: 2, flags: FlagLastEntry, needs: flagNeeds(FlagLastEntry, 5),
-			wait: waitForEntries, run: (*Machine).xread},
+			wait: waitForEntries, run: (*executor).xread},
 	})
 }
 
-func (m *Machine) xlen(_ *Command, it *item, dst []byte) []byte {
+func (ex *executor) xlen(_ *Command, it *item, dst []byte) []byte {
 	if it == nil {
 		return appendInt(dst, 0)
 	}
-	return appendInt(dst, int64(it.stream().Length))
+	return appendInt(dst, int64(it.Stream().Length))
 }
 
 // Redis's words.
@@ -82,12 +83,12 @@ const (
 )
 
 // nextID is the name of an entry that comes: as text says, or as the time does. fault is an error reply.
-func (m *Machine) nextID(last stream.ID, text []byte) (id stream.ID, fault string) {
+func (ex *executor) nextID(last stream.ID, text []byte) (id stream.ID, fault string) {
 	if last == stream.MaxID {
 		return id, "ERR The stream has exhausted the last possible ID, unable to add more items"
 	}
 	if string(text) == "*" {
-		if id.MS = uint64(m.st.wallMillis()); id.MS <= last.MS {
+		if id.MS = uint64(ex.st.wallMillis()); id.MS <= last.MS {
 			id, _ = last.Next()
 		}
 		return id, ""
@@ -150,8 +151,8 @@ func trimOf(c *Command, bound []byte) (t stream.Trim, ok bool) {
 }
 
 // editStream is edit for a stream, which f may make. Without an event nobody is told who looks at values alone.
-func (m *Machine) editStream(it *item, key []byte, event string, f func(s *stream.Stream)) *item {
-	return m.st.edit(it, key, collection.KindStream, event, ofStreams, func(c *collection.Content) {
+func (ex *executor) editStream(it *item, key []byte, event string, f func(s *stream.Stream)) *item {
+	return ex.st.Edit(it, key, collection.KindStream, event, store.OfStreams, func(c *collection.Content) {
 		if c.Large == nil {
 			c.Large = stream.New()
 		}
@@ -159,7 +160,7 @@ func (m *Machine) editStream(it *item, key []byte, event string, f func(s *strea
 	})
 }
 
-func (m *Machine) xadd(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) xadd(c *Command, it *item, dst []byte) []byte {
 	pairs := c.Args[3:]
 	t, ok := trimOf(c, c.Args[2])
 	if len(pairs)%2 != 0 || !ok {
@@ -170,36 +171,36 @@ func (m *Machine) xadd(c *Command, it *item, dst []byte) []byte {
 	}
 	var last stream.ID
 	if it != nil {
-		last = it.stream().Last
+		last = it.Stream().Last
 	}
-	id, fault := m.nextID(last, c.Args[1])
+	id, fault := ex.nextID(last, c.Args[1])
 	if fault != "" {
 		return appendError(dst, fault)
 	}
-	if dst, bad := m.elementTooLarge(it, c.Args[0], pairs, dst); bad {
+	if dst, bad := ex.elementTooLarge(it, c.Args[0], pairs, dst); bad {
 		return dst
 	}
 	gone := int64(0)
-	it = m.editStream(it, c.Args[0], "xadd", func(s *stream.Stream) {
+	it = ex.editStream(it, c.Args[0], "xadd", func(s *stream.Stream) {
 		s.Add(id, pairs)
 		gone = s.Trim(&t)
 	})
 	if gone > 0 {
-		m.st.noted(it, "xtrim", ofStreams)
+		ex.st.noted(it, "xtrim", store.OfStreams)
 	}
 	return appendID(dst, id)
 }
 
-func (m *Machine) xtrim(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) xtrim(c *Command, it *item, dst []byte) []byte {
 	t, ok := trimOf(c, c.Args[1])
 	if !ok || t.By == 0 {
 		return appendError(dst, "ERR syntax error")
 	}
-	if it == nil || !t.Changes(it.stream()) {
+	if it == nil || !t.Changes(it.Stream()) {
 		return appendInt(dst, 0)
 	}
 	gone := int64(0)
-	m.editStream(it, c.Args[0], "xtrim", func(s *stream.Stream) { gone = s.Trim(&t) })
+	ex.editStream(it, c.Args[0], "xtrim", func(s *stream.Stream) { gone = s.Trim(&t) })
 	return appendInt(dst, gone)
 }
 
@@ -214,7 +215,7 @@ func streamIDs(args [][]byte) (ids []stream.ID, ok bool) {
 	return ids, true
 }
 
-func (m *Machine) xdel(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) xdel(c *Command, it *item, dst []byte) []byte {
 	if it == nil {
 		return appendInt(dst, 0)
 	}
@@ -223,7 +224,7 @@ func (m *Machine) xdel(c *Command, it *item, dst []byte) []byte {
 		return appendError(dst, errStreamID)
 	}
 	for len(ids) > 0 {
-		if _, _, there := it.stream().Find(ids[0]); there {
+		if _, _, there := it.Stream().Find(ids[0]); there {
 			break
 		}
 		ids = ids[1:]
@@ -232,7 +233,7 @@ func (m *Machine) xdel(c *Command, it *item, dst []byte) []byte {
 		return appendInt(dst, 0)
 	}
 	gone := int64(0)
-	m.editStream(it, c.Args[0], "xdel", func(s *stream.Stream) {
+	ex.editStream(it, c.Args[0], "xdel", func(s *stream.Stream) {
 		for _, id := range ids {
 			if s.Remove(id) {
 				gone++
@@ -242,7 +243,7 @@ func (m *Machine) xdel(c *Command, it *item, dst []byte) []byte {
 	return appendInt(dst, gone)
 }
 
-func (m *Machine) xrange(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) xrange(c *Command, it *item, dst []byte) []byte {
 	from, ok := stream.ParseID(c.Args[1], 0)
 	to, fine := stream.ParseID(c.Args[2], 0)
 	switch {
@@ -253,7 +254,7 @@ func (m *Machine) xrange(c *Command, it *item, dst []byte) []byte {
 	case c.Num == 0:
 		return appendNil(dst)
 	}
-	p := m.newPage(c.Num)
+	p := ex.newPage(c.Num)
 	take := func(e stream.Entry) bool {
 		if e.Less(from) || to.Less(e.ID) {
 			return false
@@ -261,12 +262,12 @@ func (m *Machine) xrange(c *Command, it *item, dst []byte) []byte {
 		return p.add(e)
 	}
 	if c.Flags&FlagReverse != 0 {
-		p.fill(func() { it.stream().Descend(to, take) })
+		p.fill(func() { it.Stream().Descend(to, take) })
 	} else {
-		p.fill(func() { it.stream().Ascend(from, take) })
+		p.fill(func() { it.Stream().Ascend(from, take) })
 	}
 	if p.full {
-		return m.refuse(dst, "ERR these entries are more than %d bytes; use COUNT", m.maxReply())
+		return ex.refuse(dst, "ERR these entries are more than %d bytes; use COUNT", ex.maxReply())
 	}
 	return p.append(dst)
 }
@@ -285,7 +286,7 @@ type page struct {
 	expected int  // entries, in the second walk
 }
 
-func (m *Machine) newPage(count int64) *page { return &page{count: count, most: m.maxReply()} }
+func (ex *executor) newPage(count int64) *page { return &page{count: count, most: ex.maxReply()} }
 
 // fill calls walk, which adds the entries. If they turn out to be large, the first call only measures
 // them, and a second one writes them into a buffer of that size. So walk must be repeatable.
@@ -326,16 +327,16 @@ func (p *page) add(e stream.Entry) bool {
 func (p *page) append(dst []byte) []byte { return joined(appendArray(dst, int(p.n)), p.b) }
 
 // xread answers keys, each followed by its entries. More than a reply can have stay for the next time.
-func (m *Machine) xread(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) xread(c *Command, _ *item, dst []byte) []byte {
 	n := len(c.Args) / 2
 	streams, after := make([]*stream.Stream, n), make([]stream.ID, n)
 	for i := range n {
-		it, live := m.findCounted(c.Args[i])
-		if live && it.kind() != collection.KindStream {
+		it, live := ex.findCounted(c.Args[i])
+		if live && it.Kind() != collection.KindStream {
 			return appendError(dst, errWrongType)
 		}
 		if live {
-			streams[i] = it.stream()
+			streams[i] = it.Stream()
 		}
 		var ok bool
 		switch text := c.Args[n+i]; {
@@ -355,7 +356,7 @@ func (m *Machine) xread(c *Command, _ *item, dst []byte) []byte {
 			}
 		}
 	}
-	found, parts, room := 0, [][]byte(nil), m.maxReply()
+	found, parts, room := 0, [][]byte(nil), ex.maxReply()
 	for i, s := range streams {
 		from, more := after[i].Next()
 		if s == nil || !more || room <= 0 {
@@ -376,7 +377,7 @@ func (m *Machine) xread(c *Command, _ *item, dst []byte) []byte {
 	if found == 1 {
 		return joined(append(appendArray(dst, 2), parts[0]...), parts[1])
 	}
-	dst = appendArray(reserve(dst, int64(m.maxReply()-room)), 2*found)
+	dst = appendArray(reserve(dst, int64(ex.maxReply()-room)), 2*found)
 	for _, part := range parts {
 		dst = append(dst, part...)
 	}
@@ -384,9 +385,6 @@ func (m *Machine) xread(c *Command, _ *item, dst []byte) []byte {
 }
 
 func appendCount(dst []byte, n int) []byte { return appendBytes(dst, strconv.Itoa(n)) }
-
-// stream is what the item holds.
-func (it *item) stream() *stream.Stream { return it.content().Large.(*stream.Stream) }
 
 // appendID appends it as a result.
 func appendID(dst []byte, id stream.ID) []byte {
@@ -411,4 +409,17 @@ func beforeLastEntry(s *stream.Stream) stream.ID {
 	}
 	id, _ := last.Before()
 	return id
+}
+
+var undoXDel = &undoRule{positions: perArgument, innerChunks: true, deferral: &deferral{count: countXDel, elements: true, named: true}}
+
+func countXDel(d *store.DeferredRemoval, c *Command, it *item) (n int64, valid bool) {
+	before := len(d.Names)
+	ids, valid := streamIDs(c.Args[1:])
+	for _, id := range ids {
+		if _, _, there := it.Stream().Find(id); there {
+			d.Names[id.String()] = struct{}{}
+		}
+	}
+	return int64(len(d.Names) - before), valid
 }

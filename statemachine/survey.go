@@ -23,23 +23,11 @@ type Seen struct {
 func Survey(meta raft.SnapshotMeta, r io.Reader, see func(Seen) (keep bool)) (*Machine, error) {
 	m := New(DefaultLimits())
 	s, err := restore(meta, r, m.known, func(s *state, it *item) bool {
-		return see(Seen{it.key(), it.kind().String(), it.size(), it.version, it.deadline, s.number})
+		return see(Seen{it.Key(), it.Kind().String(), it.Size(), it.Version(), s.toWall(it.Deadline()), s.selected()})
 	})
 	if err != nil {
 		return nil, err
 	}
 	m.st = s
 	return m, nil
-}
-
-// keeps reports whether a restored key is wanted. source.keep sees its deadline as Unix time.
-func (r *source) keeps(s *state, it *item) bool {
-	if r.keep == nil {
-		return true
-	}
-	stored := it.deadline
-	it.deadline = s.toWall(stored)
-	wanted := r.keep(s, it)
-	it.deadline = stored
-	return wanted
 }

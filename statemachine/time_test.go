@@ -75,7 +75,7 @@ func TestSetThatIsDueAlreadyStoresNothing(t *testing.T) {
 
 func TestKeepTTLAndDeadlinesThatStay(t *testing.T) {
 	r := newRig(t)
-	deadline := func() int64 { return r.m.st.keys.get([]byte("k")).deadline }
+	deadline := func() int64 { return r.m.st.Get([]byte("k")).Deadline() }
 	r.now = 1_000*millisecond + 1 // not a whole millisecond: rounded up
 	r.do(cmd(OpSet, "k", "1").with(500, FlagIn))
 	if deadline() != 1501 {
@@ -90,7 +90,7 @@ func TestKeepTTLAndDeadlinesThatStay(t *testing.T) {
 		t.Error("a plain set keeps the deadline")
 	}
 	r.do(cmd(OpSet, "k", "1").with(500, FlagIn))
-	if r.do(cmd(OpMSet, "k", "1")); deadline() != 0 || r.m.st.timers.Len() != 0 {
+	if r.do(cmd(OpMSet, "k", "1")); deadline() != 0 || r.m.st.Timed().Len() != 0 {
 		t.Error("mset keeps the deadline")
 	}
 }
@@ -106,8 +106,8 @@ func TestRemovalIsBoundedAndInOrder(t *testing.T) {
 		if got := r.m.Stats().Keys; got != left {
 			t.Fatalf("%d keys stored, want %d", got, left)
 		}
-		first := r.m.st.keys.get([]byte("k000"))
-		if first == nil || first.deadline != 5000 {
+		first := r.m.st.Get([]byte("k000"))
+		if first == nil || first.Deadline() != 5000 {
 			t.Fatal("the latest deadline went first")
 		}
 		e := r.entry(nil)

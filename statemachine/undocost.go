@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 	"github.com/raftkv/raftkv/statemachine/internal/stream"
 )
 
@@ -49,8 +50,6 @@ var (
 	undoPop       = undoAt(func(c *Command, it *item) int64 { return unlessAll(c.Num, it) })
 	undoSMove     = &undoRule{positions: perArgument, movesField: true}
 	undoLRem      = &undoRule{positions: removedEqual, deferral: &deferral{count: countLRem, elements: true}}
-	undoXDel      = &undoRule{positions: perArgument, innerChunks: true, deferral: &deferral{count: countXDel, elements: true, named: true}}
-	undoXAck      = &undoRule{positions: perArgument, deferral: &deferral{count: countXAck, named: true}}
 )
 
 func undoAt(positions func(*Command, *item) int64) *undoRule { return &undoRule{positions: positions} }
@@ -58,10 +57,10 @@ func undoAt(positions func(*Command, *item) int64) *undoRule { return &undoRule{
 // undoDeliveries returns the rule of a write that changes at most so many existing pending entries of a stream.
 func undoDeliveries(changed func(*Command, *stream.Stream) int64) *undoRule {
 	return undoAt(func(c *Command, it *item) int64 {
-		if it.kind() != collection.KindStream {
+		if it.Kind() != collection.KindStream {
 			return perArgument(c, it)
 		}
-		return changed(c, it.stream())
+		return changed(c, it.Stream())
 	})
 }
 
@@ -90,12 +89,7 @@ func (m *Machine) admitUndo(c *Command) bool {
 	}
 	used := s.used()
 	u.freed, u.size = u.freed+max(u.size-used, 0), used
-	keys, before := len(s.journal.saved)+1, u.copied
-	for _, ks := range s.databases {
-		if ks.over != nil {
-			keys += ks.tree.Len() // a deleted key costs an overlay little more than its command does
-		}
-	}
+	keys, before := s.ChangedKeys()+1, u.copied
 	switch o := c.Op.info(); {
 	case o.undo.free:
 		return true
@@ -110,7 +104,7 @@ func (m *Machine) admitUndo(c *Command) bool {
 	}
 	left := s.scratchLimit(used+u.freed) - int64(keys)*undoKeyBytes
 	u.planDeferral(s, c, u.copied > left, before)
-	if s.deferred != nil {
+	if s.Deferring() {
 		// Earlier removals may have used up the limit. No change events are buffered now, so their share is free.
 		left += s.memory.Capacity / 16
 	}
@@ -130,15 +124,12 @@ func (m *Machine) refuseUndo() string {
 
 // countCopies adds what a command may copy of one value. No part is copied twice.
 func (u *undoCost) countCopies(s *state, c *Command, key []byte) {
-	it, rule := s.keys.get(key), c.Op.info().undo
-	if it == nil && s.over != nil {
-		it = s.over.get(key)
-	}
-	if it.size() <= undoKeyBytes/2 {
+	it, rule := s.Peek(key), c.Op.info().undo
+	if it.Size() <= undoKeyBytes/2 {
 		return
 	}
-	if it.content().Fields() != nil {
-		if s.journal.open || s.inPlace != nil {
+	if it.Content().Fields() != nil {
+		if !s.ClonesFields() {
 			if rule.movesField {
 				u.copied += undoEditBytes
 			}
@@ -146,16 +137,16 @@ func (u *undoCost) countCopies(s *state, c *Command, key []byte) {
 		}
 		u.clonedFields = true
 	}
-	id, least := keyInDB{s.number, it.key()}, int64(0)
+	id, least := keyInDB{s.selected(), it.Key()}, int64(0)
 	shared, seen := u.shared[id]
 	if !seen {
-		shared, least = it.copyableBytes(), 1
+		shared, least = it.CopyableBytes(), 1
 	}
 	copied := shared // the first change may split all of a string into pages
-	if shared > undoNodeBytes && it.kind() != collection.KindString {
+	if shared > undoNodeBytes && it.Kind() != collection.KindString {
 		copied = min(shared, max(rule.positions(c, it), least)*undoNodeBytes)
-		if x, ok := it.content().Large.(*stream.Stream); ok && !rule.innerChunks {
-			copied = min(copied, undoNodeBytes+int64(x.Rows())*pendingFootprint)
+		if x, ok := it.Content().Large.(*stream.Stream); ok && !rule.innerChunks {
+			copied = min(copied, undoNodeBytes+int64(x.Rows())*store.PendingFootprint)
 		}
 	}
 	if u.shared == nil {
@@ -165,43 +156,21 @@ func (u *undoCost) countCopies(s *state, c *Command, key []byte) {
 	u.copied += copied
 }
 
-// copyableBytes returns how much of a value can be copied on write. Trees share their elements with their copies.
-func (it *item) copyableBytes() int64 {
-	switch it.content().Large.(type) {
-	case *collection.Ranked:
-		return it.elements() * (fieldFootprint + rankFootprint)
-	case *collection.Fields:
-		return it.elements() * fieldFootprint
-	case *stream.Stream:
-		return it.footprint()
-	}
-	return it.size()
-}
-
 func perArgument(c *Command, _ *item) int64 { return int64(len(c.Args) - 1) }
 
 // unlessAll returns the positions of a removal: none if it deletes the key.
 func unlessAll(removed int64, it *item) int64 {
-	if removed >= it.elements() {
+	if removed >= it.Elements() {
 		return 0
 	}
 	return removed
 }
 
 func removedEqual(c *Command, it *item) int64 {
-	if it.kind() != collection.KindList || c.Num == 1 || c.Num == -1 {
+	if it.Kind() != collection.KindList || c.Num == 1 || c.Num == -1 {
 		return 1
 	}
-	return countEqual(it.list(), c.Args[1], c.Num)
-}
-
-func removedRange(c *Command, it *item) int64 {
-	if it.kind() != collection.KindZSet {
-		return perArgument(c, it)
-	}
-	z := it.zset()
-	from, to, _ := c.zspan(&z, c.Args[1:])
-	return unlessAll(int64(to-from), it)
+	return countEqual(it.List(), c.Args[1], c.Num)
 }
 
 func autoClaimed(c *Command, x *stream.Stream) int64 { return int64(min(c.Seq, uint64(x.Rows()))) }

@@ -71,11 +71,11 @@ func TestTransactionRemovesAnyNumberOfMembers(t *testing.T) {
 	add, pop := cmd(OpZAdd, "z", string(scored(1e9)), "new"), cmd(OpZPop, "z").with(removed)
 	commands := []Command{cmd(OpExpire, "z").with(1e6, FlagIn), add, removal, pop, cmd(OpZRem, "z", "new"), cmd(OpGet, "probe"), cmd(OpZCard, "z")}
 
-	before := r.m.st.running
+	before := r.m.st.Digest()
 	if got := r.quick(block(OpBlock, nil, append(commands, cmd(OpSetRange, "never", "x").with(400<<20))...)); !strings.Contains(got, "value-bytes") {
 		t.Fatalf("a transaction that ends with too long a string: %.100s", got)
 	}
-	if r.m.st.check(t); r.m.st.running != before {
+	if r.m.st.check(t); r.m.st.Digest() != before {
 		t.Fatal("the rollback left a trace")
 	}
 
@@ -96,10 +96,10 @@ func TestTransactionThatNeedsADeferredKeyHasNoEffect(t *testing.T) {
 		r.quick(cmd(OpPush, append([]string{"l"}, slices.Repeat([]string{strings.Repeat("v", 4000), "x"}, 1000)...)...))
 	}
 	r.fill()
-	removal, before := cmd(OpLRem, "l", "x"), r.m.st.running
+	removal, before := cmd(OpLRem, "l", "x"), r.m.st.Digest()
 	for _, next := range []Command{cmd(OpPop, "l").with(2), cmd(OpLIndex, "l"), cmd(OpRename, "l", "m"), cmd(OpMove, "l").with(1), removal} {
 		got := r.quick(block(OpBlock, nil, removal, next, cmd(OpSet, "done", "1")))
-		if !strings.Contains(got, "for a rollback") || r.m.st.running != before {
+		if !strings.Contains(got, "for a rollback") || r.m.st.Digest() != before {
 			t.Fatalf("LREM, then %v: %.100s", next.Op, got)
 		}
 	}

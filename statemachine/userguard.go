@@ -11,7 +11,7 @@ const OpUserGuard Op = 49 // (encoded command, then name and decimal version of 
 
 func init() {
 	register([]operation{
-		{op: OpUserGuard, name: "user-guard", level: UserGuardLevel, class: classPlain, least: 3, most: unbounded, frees: true, run: (*Machine).guardUsers},
+		{op: OpUserGuard, name: "user-guard", level: UserGuardLevel, class: classPlain, least: 3, most: unbounded, frees: true, control: (*Machine).guardUsers},
 	})
 }
 

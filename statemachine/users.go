@@ -30,9 +30,9 @@ const (
 func init() {
 	// Users are bounded, and an operator must be able to lock somebody out on a full disk.
 	register([]operation{
-		{op: OpUserSet, name: "user-set", level: 1, class: classPlain, least: 2, most: 2, frees: true, run: (*Machine).setUser},
-		{op: OpUserDel, name: "user-del", level: 1, class: classPlain, least: 1, most: unbounded, frees: true, run: (*Machine).delUsers},
-		{op: OpUsers, name: "users", level: 1, class: classRead, most: 1, noScript: true, run: (*Machine).listUsers},
+		{op: OpUserSet, name: "user-set", level: 1, class: classPlain, least: 2, most: 2, frees: true, control: (*Machine).setUser},
+		{op: OpUserDel, name: "user-del", level: 1, class: classPlain, least: 1, most: unbounded, frees: true, control: (*Machine).delUsers},
+		{op: OpUsers, name: "users", level: 1, class: classRead, most: 1, noScript: true, control: (*Machine).listUsers},
 	})
 }
 
@@ -69,7 +69,7 @@ func (m *Machine) usersChanged() {
 // place: frozen views and readers hold on to the old one.
 func (m *Machine) setUser(c *Command, _ *item, dst []byte) []byte {
 	s := m.st
-	u := User{Name: string(c.Args[0]), Rules: string(c.Args[1]), Version: uint64(s.applied.Index)}
+	u := User{Name: string(c.Args[0]), Rules: string(c.Args[1]), Version: uint64(s.Applied.Index)}
 	switch {
 	case len(u.Name) == 0 || len(u.Name) > maxUserName:
 		return appendErrorf(dst, "ERR name of a user of %d bytes, want 1 to %d", len(u.Name), maxUserName)
@@ -180,7 +180,7 @@ func (r *source) users(s *state) {
 		}
 		s.userBytes += u.bytes()
 		if n := len(s.users); u.Name == "" || n > 0 && s.users[n-1].Name >= u.Name ||
-			u.Version == 0 || u.Version > uint64(s.applied.Index) || s.userBytes > maxUsersBytes {
+			u.Version == 0 || u.Version > uint64(s.Applied.Index) || s.userBytes > maxUsersBytes {
 			r.Fail(codec.Malformed("user %.64q: order, version %d or size", u.Name, u.Version))
 			return
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // View is the state as scripts see it, who run one after the other: with what those
@@ -62,13 +63,13 @@ func evalNeeds(c *Command) uint32 {
 // View makes a view for scripts that run at a time, or at Now if that is later. There is one at a time.
 func (m *Machine) View(now raft.Time) *View {
 	if m.over == nil {
-		m.over = &Machine{st: new(state), known: m.known, since: m.since, searcher: m.searcher, onLookup: m.onLookup, onWork: m.onWork}
+		m.over = &Machine{executor: executor{st: new(state), searcher: m.searcher, onLookup: m.onLookup}, known: m.known, since: m.since, onWork: m.onWork}
 	}
 	v := &View{base: m, m: m.over, most: MaxEffects}
 	if m.st.level >= budgetLevel {
 		v.most = codec.MaxValueBytes
 	}
-	v.reset(max(now, m.st.now))
+	v.reset(max(now, m.st.Now))
 	return v
 }
 
@@ -76,8 +77,9 @@ func (m *Machine) View(now raft.Time) *View {
 func (m *Machine) releaseView() {
 	if m.over != nil && m.over.st.below != nil {
 		s := m.over.st
-		s.below, s.keyspace, s.databases, m.over.admission = nil, nil, nil, admission{}
-		s.deferred, s.observe = nil, nil // the observer refers to the View
+		s.DropOverlay()
+		s.below, m.over.admission = nil, admission{}
+		s.observe = nil // the observer refers to the View
 	}
 }
 
@@ -86,9 +88,9 @@ func (v *View) reset(now raft.Time) {
 	v.giveBack()
 	s := v.m.st
 	s.lieOver(v.base.st)
-	s.now = now
-	s.observe = func(c Change) { v.changed = v.changed || c.Class != ofExpiry }
-	s.applied.Index++
+	s.Now = now
+	s.observe = func(c Change) { v.changed = v.changed || c.Class != store.OfExpiry }
+	s.Applied.Index++
 }
 
 // Limit lowers the size of an entry for this view to what the log and the wire of this node can carry.
@@ -98,7 +100,7 @@ func (v *View) Limit(bytes int) { v.most = min(v.most, bytes) }
 func (v *View) Steps() int64 { return v.m.st.budget().scriptSteps }
 
 // Time is what the scripts take for now, in nanoseconds: the time of their entries.
-func (v *View) Time() raft.Time { return v.m.st.now }
+func (v *View) Time() raft.Time { return v.m.st.Now }
 
 // Run runs one request, see IsScript, and returns the data of an entry that must stand
 // behind those that were returned before, the first one directly behind the Machine's Applied and all with
@@ -117,7 +119,7 @@ func (v *View) Run(request []byte, eval func(*Command) (reply []byte)) (entry, r
 	defer v.giveBack()
 	tag, request := Tags{}.Split(request)
 	entry, result = v.runRequest(request, eval)
-	v.started, v.ended = true, v.ended || v.m.st.deferred != nil
+	v.started, v.ended = true, v.ended || v.m.st.Deferring()
 	if entry != nil || result == nil || tag == nil {
 		return entry, result
 	}
@@ -190,23 +192,23 @@ func (v *View) runRequest(request []byte, eval func(*Command) (reply []byte)) (e
 }
 
 func (v *View) begin() {
-	v.commands, v.bytes, v.m.st.work, v.changed, v.fault = nil, 0, 0, false, ""
+	v.commands, v.bytes, v.m.st.Work, v.changed, v.fault = nil, 0, 0, false, ""
 	v.m.steps = 0
-	v.m.st.applied.Index = v.base.st.applied.Index + raft.Index(len(v.entries)) + 1
+	v.m.st.Applied.Index = v.base.st.Applied.Index + raft.Index(len(v.entries)) + 1
 }
 
 func (v *View) encode(from, result []byte) []byte {
-	c := Command{Op: OpEffects, Num: int64(v.m.st.now), Seq: uint64(v.m.st.applied.Index), Args: append([][]byte{from, result}, v.commands...)}
+	c := Command{Op: OpEffects, Num: int64(v.m.st.Now), Seq: uint64(v.m.st.Applied.Index), Args: append([][]byte{from, result}, v.commands...)}
 	return AppendCommand(make([]byte, 0, EncodedSize(c)), c)
 }
 
 // undo makes the view as if the request had not run: it does again what those before it did.
 func (v *View) undo() {
-	v.reset(v.m.st.now)
+	v.reset(v.m.st.Now)
 	v.held.shared = nil // the request's copies are dropped, and may be made again
 	entries := v.entries
 	v.entries = nil
-	again := &Machine{st: v.m.st, known: v.m.known, since: v.m.since}
+	again := &Machine{executor: executor{st: v.m.st}, known: v.m.known, since: v.m.since}
 	for _, b := range entries {
 		v.begin()
 		if again.outer.Decode(b) == nil {
@@ -281,8 +283,8 @@ func (v *View) Do(c *Command, dst []byte) []byte {
 		v.changed = v.changed || was
 	}
 	s := v.m.st
-	s.charge(int64(callCost + EncodedSize(*c) + len(dst) - from))
-	if most := s.budget().scriptBytes; s.work > most {
+	s.Charge(int64(callCost + EncodedSize(*c) + len(dst) - from))
+	if most := s.budget().scriptBytes; s.Work > most {
 		v.m.refusal("ERR the commands of the script process more than %d bytes (script-bytes)", most)
 	}
 	if v.m.refused != "" && c.Flags&i.optional == 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
+	"github.com/raftkv/raftkv/statemachine/internal/collection"
 )
 
 // Who asks for an element that isn't there yet (BLPOP and its like) waits in the state:
@@ -71,8 +72,8 @@ type waits struct {
 
 func init() {
 	register([]operation{
-		{op: OpWait, name: "wait", level: collectionLevel, class: classPlain, least: 2, most: 2, frees: true, run: (*Machine).wait},
-		{op: OpUnwait, name: "unwait", level: collectionLevel, class: classPlain, least: 1, most: 1, frees: true, run: (*Machine).unwait},
+		{op: OpWait, name: "wait", level: collectionLevel, class: classPlain, least: 2, most: 2, frees: true, control: (*Machine).wait},
+		{op: OpUnwait, name: "unwait", level: collectionLevel, class: classPlain, least: 1, most: 1, frees: true, control: (*Machine).unwait},
 	})
 }
 
@@ -171,7 +172,7 @@ func (r *source) waits(s *state) {
 		if r.Err != nil {
 			return
 		}
-		if i > 0 && x.id <= last || x.since == 0 || x.since > uint64(s.applied.Index) || len(x.positions()) == 0 {
+		if i > 0 && x.id <= last || x.since == 0 || x.since > uint64(s.Applied.Index) || len(x.positions()) == 0 {
 			r.Fail(codec.Malformed("wait %q of entry %d", x.id, x.since))
 			return
 		}
@@ -242,7 +243,7 @@ func (m *Machine) wait(c *Command, _ *item, dst []byte) []byte {
 	if bind := inner.Op.info().wait.bind; bind != nil {
 		bind(s, &inner)
 	}
-	w := &wait{string(c.Args[0]), uint64(s.applied.Index), AppendCommand(nil, inner)}
+	w := &wait{string(c.Args[0]), uint64(s.Applied.Index), AppendCommand(nil, inner)}
 	if s.waits == nil {
 		s.waits = newWaits()
 	}
@@ -291,7 +292,7 @@ func (m *Machine) dropWaits(prefix string) int {
 func (s *state) flushed() {
 	if s.waits.len() > 0 {
 		s.waits.queue.Scan(func(p queued) bool {
-			if p.key.db == s.number {
+			if p.key.db == s.selected() {
 				s.markReady(p.key)
 			}
 			return true
@@ -304,7 +305,7 @@ func (s *state) touched(it *item) {
 	if s.waits.len() == 0 {
 		return
 	}
-	key := dbKey{s.number, it.key()}
+	key := dbKey{s.selected(), it.Key()}
 	if _, ok := s.waits.first(key, ""); ok {
 		s.markReady(key)
 	}
@@ -342,7 +343,7 @@ func (m *Machine) serveKey(key dbKey) {
 	for len(heads) > 0 {
 		q := heads[len(heads)-1]
 		heads = heads[:len(heads)-1]
-		it, live := s.find(codec.BytesOf(key.name))
+		it, live := s.Find(codec.BytesOf(key.name))
 		result := m.attempt(q.wait, key.name, it, live)
 		if result == nil || isNil(result) {
 			continue
@@ -363,7 +364,7 @@ func (m *Machine) attempt(w *wait, key string, it *item, live bool) (result []by
 		return nil
 	}
 	switch rule := c.Op.info().wait; {
-	case live && it.kind() == rule.kind:
+	case live && it.Kind() == rule.kind:
 		c.Args = rule.narrow(&c, []byte(key))
 		m.steps = 0
 		return m.dispatch(&c, nil)
@@ -380,4 +381,24 @@ func (w *waits) first(key dbKey, line string) (found queued, ok bool) {
 		return false
 	})
 	return found, ok
+}
+
+// waitRule is the wait column of a command that can block. Such a command answers nil while there is nothing for it.
+type waitRule struct {
+	kind   collection.Kind // a key of another type serves nobody
+	keys   func(*Command) [][]byte
+	narrow func(c *Command, key []byte) [][]byte // the arguments for one of the keys alone
+
+	// Optional.
+	line    func(c *Command, key int) []byte // distinguishes waits that ask for different things, see queued.line
+	bind    func(*state, *Command)           // fixes arguments that depend on when the wait begins
+	keyGone string                           // the error that ends the wait when its key is deleted
+}
+
+// awaited returns the keys that a command can block on, or nil.
+func (c *Command) awaited() [][]byte {
+	if rule := c.Op.info().wait; rule != nil {
+		return rule.keys(c)
+	}
+	return nil
 }

@@ -132,7 +132,7 @@ func TestEachElementGoesToOne(t *testing.T) {
 			}
 			if n := r.a.st.waits.len(); n > 0 {
 				r.a.st.waits.queue.Scan(func(p queued) bool {
-					if _, live := r.a.st.find([]byte(p.key.name)); live {
+					if _, live := r.a.st.Find([]byte(p.key.name)); live {
 						t.Fatalf("%v waits for %v, which is there", p.wait.id, p.key)
 					}
 					return true

@@ -5,18 +5,6 @@ import (
 	"github.com/raftkv/raftkv/statemachine/internal/stream"
 )
 
-// waitRule is the wait column of a command that can block. Such a command answers nil while there is nothing for it.
-type waitRule struct {
-	kind   collection.Kind // a key of another type serves nobody
-	keys   func(*Command) [][]byte
-	narrow func(c *Command, key []byte) [][]byte // the arguments for one of the keys alone
-
-	// Optional.
-	line    func(c *Command, key int) []byte // distinguishes waits that ask for different things, see queued.line
-	bind    func(*state, *Command)           // fixes arguments that depend on when the wait begins
-	keyGone string                           // the error that ends the wait when its key is deleted
-}
-
 var (
 	waitForSource = &waitRule{kind: collection.KindList, keys: firstKey, narrow: func(c *Command, _ []byte) [][]byte { return c.Args }}
 
@@ -34,14 +22,6 @@ var (
 
 func waitForAny(kind collection.Kind) *waitRule {
 	return &waitRule{kind: kind, keys: allKeys, narrow: func(_ *Command, key []byte) [][]byte { return [][]byte{key} }}
-}
-
-// awaited returns the keys that a command can block on, or nil.
-func (c *Command) awaited() [][]byte {
-	if rule := c.Op.info().wait; rule != nil {
-		return rule.keys(c)
-	}
-	return nil
 }
 
 func readStreams(c *Command) [][]byte { return c.Args[:len(c.Args)/2] }
@@ -72,9 +52,9 @@ func bindLastID(s *state, c *Command) {
 			continue
 		}
 		last := stream.ID{}
-		if it, live := s.find(keys[i]); live && it.kind() == collection.KindStream {
-			if last = it.stream().Last; lastEntry {
-				last = beforeLastEntry(it.stream())
+		if it, live := s.Find(keys[i]); live && it.Kind() == collection.KindStream {
+			if last = it.Stream().Last; lastEntry {
+				last = beforeLastEntry(it.Stream())
 			}
 		}
 		c.Args[len(keys)+i] = []byte(last.String())

@@ -27,12 +27,12 @@ import (
 func init() {
 	register([]operation{
 		{op: OpWatch, name: "watch", level: 1, class: classRead, least: 1, most: unbounded,
-			traits: noTouch, run: (*Machine).watch},
+			traits: noTouch, run: (*executor).watch},
 	})
 }
 
 // bucket differs between databases, which often hold keys of the same name.
-func (ks *keyspace) bucket(k xxh3.Uint128) int { return int((k.Lo + uint64(ks.number)) % birthBuckets) }
+func (s *state) bucket(k xxh3.Uint128) int { return int((k.Lo + uint64(s.Number())) % birthBuckets) }
 
 // birth is the element of a bucket in the state's hash.
 func birth(bucket int, index uint64) codec.Sum {
@@ -45,26 +45,26 @@ func birth(bucket int, index uint64) codec.Sum {
 // born notes that this entry made a key that was missing.
 func (s *state) born(k xxh3.Uint128) {
 	b := s.bucket(k)
-	if s.births[b] == uint64(s.applied.Index) {
+	if s.births[b] == uint64(s.Applied.Index) {
 		return
 	}
 	save(s, &s.births[b])
 	save(s, &s.birthSum)
 	s.birthSum.Sub(birth(b, s.births[b]))
-	s.births[b] = uint64(s.applied.Index)
+	s.births[b] = uint64(s.Applied.Index)
 	s.birthSum.Add(birth(b, s.births[b]))
 }
 
 // watchToken is what WATCH answers for a key.
 func (s *state) watchToken(key []byte) int64 {
-	if it, live := s.find(key); live {
-		return int64(s.version(it))
+	if it, live := s.Find(key); live {
+		return int64(s.VersionOf(it))
 	}
 	b := s.bucket(xxh3.Hash128(key))
 	if s.below != nil {
-		return -1 - int64(max(s.births[b], s.below.births[b], s.swapped))
+		return -1 - int64(max(s.births[b], s.below.births[b], s.Swapped()))
 	}
-	return -1 - int64(max(s.births[b], s.swapped))
+	return -1 - int64(max(s.births[b], s.Swapped()))
 }
 
 // holds tells whether the condition is met.
@@ -76,15 +76,15 @@ func (s *state) holds(key, encodedToken []byte) bool {
 	if want != 0 {
 		return s.watchToken(key) == want
 	}
-	_, live := s.find(key)
+	_, live := s.Find(key)
 	return !live
 }
 
 // watch answers the tokens of the keys.
-func (m *Machine) watch(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) watch(c *Command, _ *item, dst []byte) []byte {
 	dst = appendArray(dst, len(c.Args))
 	for _, key := range c.Args {
-		dst = appendInt(dst, m.st.watchToken(key))
+		dst = appendInt(dst, ex.st.watchToken(key))
 	}
 	return dst
 }
@@ -148,7 +148,7 @@ func (r *source) births(s *state) {
 		if r.Err != nil {
 			return
 		}
-		if b < next || b >= birthBuckets || index == 0 || index > uint64(s.applied.Index) {
+		if b < next || b >= birthBuckets || index == 0 || index > uint64(s.Applied.Index) {
 			r.Fail(codec.Malformed("bucket %d: order, or index %d", b, index))
 			return
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // Flags of combinations of sorted sets. Without FlagInter or FlagDiff it is the union.
@@ -29,10 +30,10 @@ type weighed struct {
 
 // find is the weighted score of a member. Those of a set have 1.
 func (p *weighed) find(name []byte) (s collection.Score, ok bool) {
-	if s = 1; p.it.kind() == collection.KindZSet {
+	if s = 1; p.it.Kind() == collection.KindZSet {
 		s, ok = p.zset.Find(name)
 	} else {
-		ok = p.it.set().Has(name)
+		ok = p.it.Set().Has(name)
 	}
 	return p.weight.Times(s), ok
 }
@@ -40,7 +41,7 @@ func (p *weighed) find(name []byte) (s collection.Score, ok bool) {
 func (p *weighed) members(f func(name []byte, s collection.Score) bool) {
 	p.Each(func(name, value []byte) bool {
 		s := collection.Score(1)
-		if p.it.kind() == collection.KindZSet {
+		if p.it.Kind() == collection.KindZSet {
 			s = collection.ReadScore(value)
 		}
 		return f(name, p.weight.Times(s))
@@ -48,7 +49,7 @@ func (p *weighed) members(f func(name []byte, s collection.Score) bool) {
 }
 
 // parts finds what Num keys hold. Behind them one more argument may have their weights.
-func (m *Machine) parts(c *Command, args [][]byte) (list []weighed, fault string) {
+func (ex *executor) parts(c *Command, args [][]byte) (list []weighed, fault string) {
 	n := int(c.Num)
 	if c.Num < 1 || c.Num > int64(len(args)) || len(args) > n+1 || len(args) > n && len(args[n]) != n*collection.ScoreBytes {
 		return nil, errSyntax
@@ -61,14 +62,14 @@ func (m *Machine) parts(c *Command, args [][]byte) (list []weighed, fault string
 				return nil, "ERR weight value is not a float"
 			}
 		}
-		it, live := m.findCounted(key)
+		it, live := ex.findCounted(key)
 		switch {
 		case !live:
 			p.lot = collection.Dict{Content: new(collection.Content)}
-		case it.kind() == collection.KindZSet:
-			p.it, p.zset, p.lot = it, it.zset(), it.dict()
-		case it.kind() == collection.KindSet:
-			p.it, p.lot = it, it.set()
+		case it.Kind() == collection.KindZSet:
+			p.it, p.zset, p.lot = it, it.ZSet(), it.Dict()
+		case it.Kind() == collection.KindSet:
+			p.it, p.lot = it, it.Set()
 		default:
 			return nil, errWrongType
 		}
@@ -78,8 +79,8 @@ func (m *Machine) parts(c *Command, args [][]byte) (list []weighed, fault string
 }
 
 // zcombine is what the parts make together, in no order. It stops after so many members, 0: never.
-func (m *Machine) zcombine(c *Command, list []weighed, most uint64) (out []collection.Member, fault string) {
-	before := m.steps
+func (ex *executor) zcombine(c *Command, list []weighed, most uint64) (out []collection.Member, fault string) {
+	before := ex.steps
 	// As in Redis: the order decides how sums are rounded.
 	bySize := func(a, b weighed) int { return cmp.Compare(a.Len(), b.Len()) }
 	if c.Flags&FlagDiff == 0 {
@@ -89,8 +90,8 @@ func (m *Machine) zcombine(c *Command, list []weighed, most uint64) (out []colle
 	case c.Flags&(FlagDiff|FlagInter) == 0:
 		places := make(map[string]int, list[len(list)-1].Len())
 		for _, p := range list {
-			if fault = m.goThrough(int64(p.Len())); fault != "" {
-				m.steps = before
+			if fault = ex.goThrough(int64(p.Len())); fault != "" {
+				ex.steps = before
 				return nil, fault
 			}
 			p.members(func(name []byte, s collection.Score) bool {
@@ -107,8 +108,8 @@ func (m *Machine) zcombine(c *Command, list []weighed, most uint64) (out []colle
 	case first.Len() == 0:
 	default:
 		first.members(func(name []byte, s collection.Score) bool {
-			if fault = m.goThrough(int64(len(list))); fault != "" {
-				m.steps = before
+			if fault = ex.goThrough(int64(len(list))); fault != "" {
+				ex.steps = before
 				return false
 			}
 			s = s.OrZero()
@@ -148,21 +149,21 @@ func (c *Command) aggregate(a, b collection.Score) collection.Score {
 	return a.Plus(b).OrZero()
 }
 
-func (m *Machine) zcombined(c *Command, _ *item, dst []byte) []byte {
-	list, fault := m.parts(c, c.Args)
+func (ex *executor) zcombined(c *Command, _ *item, dst []byte) []byte {
+	list, fault := ex.parts(c, c.Args)
 	if fault != "" {
 		return appendError(dst, fault)
 	}
 	most := uint64(0)
 	if c.Flags&FlagTally != 0 {
 		most = c.Seq
-		if n, ok := m.countCommon(c, list); ok {
+		if n, ok := ex.countCommon(c, list); ok {
 			return appendInt(dst, n)
 		}
-	} else if fault = m.needScratch(c.Op, combinedLen(c.Flags, list)*combineScratch); fault != "" {
+	} else if fault = ex.needScratch(c.Op, combinedLen(c.Flags, list)*combineScratch); fault != "" {
 		return appendError(dst, fault)
 	}
-	found, fault := m.zcombine(c, list, most)
+	found, fault := ex.zcombine(c, list, most)
 	switch {
 	case fault != "":
 		return appendError(dst, fault)
@@ -171,26 +172,26 @@ func (m *Machine) zcombined(c *Command, _ *item, dst []byte) []byte {
 	}
 	z := collection.ZSet{List: found}
 	slices.SortFunc(z.List, collection.CompareMembers)
-	return m.appendRanks(c, dst, &z, 0, z.Len())
+	return ex.appendRanks(c, dst, &z, 0, z.Len())
 }
 
 // countCommon is the fast path of ZINTERCARD. ok is false unless all parts are large and the budget suffices.
-func (m *Machine) countCommon(c *Command, list []weighed) (n int64, ok bool) {
+func (ex *executor) countCommon(c *Command, list []weighed) (n int64, ok bool) {
 	trees := make([]*collection.Fields, len(list))
 	for i := range list {
-		trees[i] = list[i].it.content().Fields()
+		trees[i] = list[i].it.Content().Fields()
 	}
 	if c.Flags&(FlagInter|FlagDiff) != FlagInter || slices.Contains(trees, nil) {
 		return 0, false
 	}
 	slices.SortStableFunc(trees, func(a, b *collection.Fields) int { return cmp.Compare(a.Count(), b.Count()) })
-	budget := (m.st.budget().elements - m.steps) / int64(len(list))
+	budget := (ex.st.budget().elements - ex.steps) / int64(len(list))
 	common, visited := collection.CountCommon(trees, c.Seq, budget)
-	return int64(common), visited <= budget && m.goThrough(visited*int64(len(list))) == ""
+	return int64(common), visited <= budget && ex.goThrough(visited*int64(len(list))) == ""
 }
 
-func (m *Machine) zcombineStore(c *Command, _ *item, dst []byte) []byte {
-	list, fault := m.parts(c, c.Args[1:])
+func (ex *executor) zcombineStore(c *Command, _ *item, dst []byte) []byte {
+	list, fault := ex.parts(c, c.Args[1:])
 	if fault != "" {
 		return appendError(dst, fault)
 	}
@@ -201,38 +202,38 @@ func (m *Machine) zcombineStore(c *Command, _ *item, dst []byte) []byte {
 	case c.Flags&FlagDiff != 0:
 		event = "zdiffstore"
 	}
-	found, fault := m.zcombine(c, list, 0)
+	found, fault := ex.zcombine(c, list, 0)
 	if fault != "" {
 		return appendError(dst, fault)
 	}
-	return m.zstore(c.Args[0], found, event, dst)
+	return ex.zstore(c.Args[0], found, event, dst)
 }
 
 // zstore replaces what a key holds by these members, and answers how many there are.
-func (m *Machine) zstore(key []byte, list []collection.Member, event string, dst []byte) []byte {
+func (ex *executor) zstore(key []byte, list []collection.Member, event string, dst []byte) []byte {
 	out := collection.Content{Kind: collection.KindZSet}
 	z := collection.NewZSet(list)
 	z.Keep(&out)
-	if dst, bad := m.replace(key, out, event, ofZSets, dst); bad {
+	if dst, bad := ex.replace(key, out, event, store.OfZSets, dst); bad {
 		return dst
 	}
 	return appendInt(dst, int64(len(list)))
 }
 
 // zrangeStore stores a range of another key.
-func (m *Machine) zrangeStore(c *Command, _ *item, dst []byte) []byte {
-	it, live := m.st.find(c.Args[1])
+func (ex *executor) zrangeStore(c *Command, _ *item, dst []byte) []byte {
+	it, live := ex.st.Find(c.Args[1])
 	if !live {
 		it = nil
-	} else if it.kind() != collection.KindZSet {
+	} else if it.Kind() != collection.KindZSet {
 		return appendError(dst, errWrongType)
 	}
-	z := it.zset()
+	z := it.ZSet()
 	from, to, fault := c.zspan(&z, c.Args[2:])
 	if fault != "" {
 		return appendError(dst, fault)
 	}
-	if fault = m.goThrough(int64(to - from)); fault != "" {
+	if fault = ex.goThrough(int64(to - from)); fault != "" {
 		return appendError(dst, fault)
 	}
 	list := make([]collection.Member, 0, to-from)
@@ -246,7 +247,7 @@ func (m *Machine) zrangeStore(c *Command, _ *item, dst []byte) []byte {
 		list = append(list, x)
 		return true
 	})
-	return m.zstore(c.Args[0], list, "zrangestore", dst)
+	return ex.zstore(c.Args[0], list, "zrangestore", dst)
 }
 
 // textScores is a sorted set whose scores are text.
@@ -265,10 +266,10 @@ func (t textScores) Scan(cursor uint64, count int, f func(name, value []byte)) (
 }
 
 // wholeZSet answers members and scores, as text.
-func (m *Machine) wholeZSet(it *item, dst []byte) []byte {
-	z := it.zset()
-	if it.size() > int64(m.maxReply())/2 {
-		return m.refuse(dst, "ERR the sorted set has %d bytes, a reply can have %d; use ZSCAN", it.size(), m.maxReply()/2)
+func (ex *executor) wholeZSet(it *item, dst []byte) []byte {
+	z := it.ZSet()
+	if it.Size() > int64(ex.maxReply())/2 {
+		return ex.refuse(dst, "ERR the sorted set has %d bytes, a reply can have %d; use ZSCAN", it.Size(), ex.maxReply()/2)
 	}
 	dst = appendArray(dst, 2*z.Len())
 	z.Each(0, z.Len(), false, func(m collection.Member) bool {
@@ -276,4 +277,57 @@ func (m *Machine) wholeZSet(it *item, dst []byte) []byte {
 		return true
 	})
 	return dst
+}
+
+// rebuiltSize estimates a sorted set with the elements of an item.
+func rebuiltSize(it *item) int64 {
+	return it.Size() + it.Elements()*(store.FieldFootprint+store.RankFootprint)
+}
+
+func zrangeGrowth(s *state, c *Command) int64 {
+	return measureKey(s, c.Args[1], func(it *item) int64 {
+		if it.Kind() != collection.KindZSet {
+			return 0
+		}
+		z := it.ZSet()
+		from, to, _ := c.zspan(&z, c.Args[2:])
+		return rebuiltSize(it) / max(it.Elements(), 1) * int64(to-from)
+	})
+}
+
+func setGrowth(how Flags) func(*state, *Command) int64 {
+	return func(s *state, c *Command) int64 { return combinedSize(s, how, c.Args[1:]) }
+}
+
+func zcombineGrowth(s *state, c *Command) int64 {
+	keys := c.Args[1:]
+	return combinedSize(s, c.Flags, keys[:min(max(c.Num, 0), int64(len(keys)))])
+}
+
+// combinedSize estimates the union of keys, or with FlagInter their intersection, or with FlagDiff their difference.
+func combinedSize(s *state, how Flags, keys [][]byte) (n int64) {
+	for i, key := range keys {
+		switch size := measureKey(s, key, rebuiltSize); {
+		case i == 0:
+			n = size
+		case how&FlagInter != 0:
+			n = min(n, size)
+		case how&FlagDiff == 0:
+			n += size
+		}
+	}
+	return n
+}
+
+// combinedLen returns the most members that a combination of sorted sets can have.
+func combinedLen(how Flags, list []weighed) int64 {
+	n := int64(list[0].Len())
+	for _, p := range list[1:] {
+		if how&FlagInter != 0 {
+			n = min(n, int64(p.Len()))
+		} else if how&FlagDiff == 0 {
+			n += int64(p.Len())
+		}
+	}
+	return n
 }

@@ -3,6 +3,7 @@ package statemachine
 import (
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // Operations on sorted sets. Scores and ends of ranges are as score.go says.
@@ -39,37 +40,37 @@ func init() {
 	const ranges = FlagByScore | FlagByLex | FlagRev
 	register([]operation{
 		{op: OpZAdd, name: "zadd", level: collectionLevel, class: classWrite, flags: FlagNX | FlagXX | FlagGT | FlagLT | FlagUpdated | FlagIncr | FlagRequeue, needs: requeueLevel, least: 3, most: unbounded, key: zsetKey,
-			edits: firstKey, growth: zaddGrowth, undo: undoPairs, run: (*Machine).zadd},
+			edits: firstKey, growth: zaddGrowth, undo: undoPairs, run: (*executor).zadd},
 		{op: OpZRem, name: "zrem", level: collectionLevel, class: classWrite, least: 2, most: unbounded, key: zsetKey, frees: true,
-			edits: firstKey, growth: addsNothing, undo: undoArguments, traits: neverRefused, run: (*Machine).zrem},
+			edits: firstKey, growth: addsNothing, undo: undoArguments, traits: neverRefused, run: (*executor).zrem},
 		{op: OpZPop, name: "zpop", level: collectionLevel, class: classWrite, flags: FlagRev, least: 1, most: unbounded, frees: true,
-			edits: allKeys, growth: addsNothing, undo: undoPop, wait: waitForAny(collection.KindZSet), run: (*Machine).zpop},
+			edits: allKeys, growth: addsNothing, undo: undoPop, wait: waitForAny(collection.KindZSet), run: (*executor).zpop},
 		{op: OpZRemRange, name: "zremrange", level: collectionLevel, class: classWrite, flags: ranges, least: 1, most: 3, key: zsetKey, frees: true,
-			edits: firstKey, growth: addsNothing, undo: undoAt(removedRange), traits: neverRefused, run: (*Machine).zremRange},
+			edits: firstKey, growth: addsNothing, undo: undoAt(removedRange), traits: neverRefused, run: (*executor).zremRange},
 		{op: OpZRangeStore, name: "zrangestore", level: collectionLevel, class: classWrite, flags: ranges, least: 2, most: 4,
-			edits: noKeys, growth: adds(zrangeGrowth), undo: undoKey, run: (*Machine).zrangeStore},
+			edits: noKeys, growth: adds(zrangeGrowth), undo: undoKey, run: (*executor).zrangeStore},
 		{op: OpZCombineStore, name: "zunionstore", level: collectionLevel, class: classWrite, flags: combineFlags, least: 2, most: unbounded,
-			edits: noKeys, growth: adds(zcombineGrowth), undo: undoKey, run: (*Machine).zcombineStore},
-		{op: OpZScore, name: "zscore", level: collectionLevel, class: classRead, least: 2, most: 2, key: zsetKey, run: (*Machine).zscore},
-		{op: OpZMScore, name: "zmscore", level: collectionLevel, class: classRead, least: 2, most: unbounded, key: zsetKey, run: (*Machine).zmscore},
+			edits: noKeys, growth: adds(zcombineGrowth), undo: undoKey, run: (*executor).zcombineStore},
+		{op: OpZScore, name: "zscore", level: collectionLevel, class: classRead, least: 2, most: 2, key: zsetKey, run: (*executor).zscore},
+		{op: OpZMScore, name: "zmscore", level: collectionLevel, class: classRead, least: 2, most: unbounded, key: zsetKey, run: (*executor).zmscore},
 		{op: OpZCard, name: "zcard", level: collectionLevel, class: classRead, least: 1, most: 1, key: zsetKey,
-			traits: neverRefused, run: (*Machine).zcard},
-		{op: OpZRank, name: "zrank", level: collectionLevel, class: classRead, flags: FlagRev | FlagValues, needs: flagNeeds(FlagValues, 5), least: 2, most: 2, key: zsetKey, run: (*Machine).zrank},
-		{op: OpZRange, name: "zrange", level: collectionLevel, class: classRead, flags: ranges | FlagValues, least: 1, most: 3, key: zsetKey, run: (*Machine).zrange},
-		{op: OpZCount, name: "zcount", level: collectionLevel, class: classRead, flags: ranges, least: 3, most: 3, key: zsetKey, run: (*Machine).zcount},
-		{op: OpZCombine, name: "zunion", level: collectionLevel, class: classRead, flags: combineFlags | FlagTally | FlagValues, least: 1, most: unbounded, run: (*Machine).zcombined},
+			traits: neverRefused, run: (*executor).zcard},
+		{op: OpZRank, name: "zrank", level: collectionLevel, class: classRead, flags: FlagRev | FlagValues, needs: flagNeeds(FlagValues, 5), least: 2, most: 2, key: zsetKey, run: (*executor).zrank},
+		{op: OpZRange, name: "zrange", level: collectionLevel, class: classRead, flags: ranges | FlagValues, least: 1, most: 3, key: zsetKey, run: (*executor).zrange},
+		{op: OpZCount, name: "zcount", level: collectionLevel, class: classRead, flags: ranges, least: 3, most: 3, key: zsetKey, run: (*executor).zcount},
+		{op: OpZCombine, name: "zunion", level: collectionLevel, class: classRead, flags: combineFlags | FlagTally | FlagValues, least: 1, most: unbounded, run: (*executor).zcombined},
 		{op: OpZRandom, name: "zrandmember", level: collectionLevel, class: classRead, flags: FlagValues, least: 1, most: 1, key: zsetKey,
-			traits: seedInSeq, run: (*Machine).zrandmember},
-		{op: OpZScan, name: "zscan", level: collectionLevel, class: classRead, least: 1, most: 2, key: zsetKey, run: (*Machine).zscan},
+			traits: seedInSeq, run: (*executor).zrandmember},
+		{op: OpZScan, name: "zscan", level: collectionLevel, class: classRead, least: 1, most: 2, key: zsetKey, run: (*executor).zscan},
 	})
 }
 
-func (m *Machine) zscore(c *Command, it *item, dst []byte) []byte {
-	return appendScoreOf(dst, it.dict(), c.Args[1])
+func (ex *executor) zscore(c *Command, it *item, dst []byte) []byte {
+	return appendScoreOf(dst, it.Dict(), c.Args[1])
 }
 
-func (m *Machine) zmscore(c *Command, it *item, dst []byte) []byte {
-	d := it.dict()
+func (ex *executor) zmscore(c *Command, it *item, dst []byte) []byte {
+	d := it.Dict()
 	dst = appendArray(dst, len(c.Args)-1)
 	for _, name := range c.Args[1:] {
 		dst = appendScoreOf(dst, d, name)
@@ -77,16 +78,16 @@ func (m *Machine) zmscore(c *Command, it *item, dst []byte) []byte {
 	return dst
 }
 
-func (m *Machine) zcard(_ *Command, it *item, dst []byte) []byte {
-	return appendInt(dst, int64(it.dict().Len()))
+func (ex *executor) zcard(_ *Command, it *item, dst []byte) []byte {
+	return appendInt(dst, int64(it.Dict().Len()))
 }
 
-func (m *Machine) zrandmember(c *Command, it *item, dst []byte) []byte {
-	return m.random(c, it.dict(), dst)
+func (ex *executor) zrandmember(c *Command, it *item, dst []byte) []byte {
+	return ex.random(c, it.Dict(), dst)
 }
 
-func (m *Machine) zscan(c *Command, it *item, dst []byte) []byte {
-	return m.page(c, textScores{it.dict()}, dst)
+func (ex *executor) zscan(c *Command, it *item, dst []byte) []byte {
+	return ex.page(c, textScores{it.Dict()}, dst)
 }
 
 // appendScoreOf answers the score of a member, or nil.
@@ -132,15 +133,15 @@ func (c *Command) addition(z *collection.ZSet, name []byte, s collection.Score) 
 	return s, addScore
 }
 
-func (m *Machine) zadd(c *Command, it *item, dst []byte) []byte {
+func (ex *executor) zadd(c *Command, it *item, dst []byte) []byte {
 	pairs := c.Args[1:]
 	if len(pairs)%2 != 0 || c.Flags&FlagIncr != 0 && len(pairs) != 2 {
 		return appendError(dst, errSyntax)
 	}
-	if dst, bad := m.elementTooLarge(it, c.Args[0], pairs, dst); bad {
+	if dst, bad := ex.elementTooLarge(it, c.Args[0], pairs, dst); bad {
 		return dst
 	}
-	z, event := it.zset(), "zadd"
+	z, event := it.ZSet(), "zadd"
 	if c.Flags&FlagIncr != 0 {
 		event = "zincr"
 	}
@@ -168,7 +169,7 @@ func (m *Machine) zadd(c *Command, it *item, dst []byte) []byte {
 	}
 	added, updated := int64(0), int64(0)
 	if first < len(pairs) {
-		m.st.edit(it, c.Args[0], collection.KindZSet, event, ofZSets, func(x *collection.Content) {
+		ex.st.Edit(it, c.Args[0], collection.KindZSet, event, store.OfZSets, func(x *collection.Content) {
 			if x.BuildZSet(pairs) { // a new key, so the conditions hold for all members or for none
 				added = int64(len(pairs) / 2)
 				return
@@ -198,19 +199,19 @@ func (m *Machine) zadd(c *Command, it *item, dst []byte) []byte {
 	return appendInt(dst, added)
 }
 
-func (m *Machine) zrem(c *Command, it *item, dst []byte) []byte {
-	d := it.dict()
+func (ex *executor) zrem(c *Command, it *item, dst []byte) []byte {
+	d := it.Dict()
 	for i, name := range c.Args[1:] {
 		if _, there := d.Get(name); there {
-			return appendInt(dst, m.zremove(it, c.Args[0], "zrem", c.Args[1+i:]))
+			return appendInt(dst, ex.zremove(it, c.Args[0], "zrem", c.Args[1+i:]))
 		}
 	}
 	return appendInt(dst, 0)
 }
 
 // zremove removes members, of which one must be there, and tells how many there were.
-func (m *Machine) zremove(it *item, key []byte, event string, names [][]byte) (removed int64) {
-	m.st.edit(it, key, collection.KindZSet, event, ofZSets, func(x *collection.Content) {
+func (ex *executor) zremove(it *item, key []byte, event string, names [][]byte) (removed int64) {
+	ex.st.Edit(it, key, collection.KindZSet, event, store.OfZSets, func(x *collection.Content) {
 		z := x.ZSet()
 		for _, name := range names {
 			if z.Remove(name) {
@@ -224,51 +225,51 @@ func (m *Machine) zremove(it *item, key []byte, event string, names [][]byte) (r
 
 // zpop removes members from the first of the keys that is there: the lowest ones, or with FlagRev the highest. It
 // answers that key and then each member with its score, or nil if there is no such key.
-func (m *Machine) zpop(c *Command, _ *item, dst []byte) []byte {
+func (ex *executor) zpop(c *Command, _ *item, dst []byte) []byte {
 	for _, key := range c.Args {
-		it := m.st.current(key)
+		it := ex.st.FindForWrite(key)
 		if it == nil {
 			continue
 		}
-		if it.kind() != collection.KindZSet {
+		if it.Kind() != collection.KindZSet {
 			return appendError(dst, errWrongType)
 		}
-		z, back, event := it.zset(), c.Flags&FlagRev != 0, "zpopmin"
+		z, back, event := it.ZSet(), c.Flags&FlagRev != 0, "zpopmin"
 		n := int(min(max(c.Num, 0), int64(z.Len())))
 		from, end := 0, n
 		if back {
 			from, end, event = z.Len()-n, z.Len(), "zpopmax"
 		}
 		if n < z.Len() {
-			if fault := m.goThroughRemoved(int64(n)); fault != "" {
+			if fault := ex.goThroughRemoved(int64(n)); fault != "" {
 				return appendError(dst, fault)
 			}
 		}
 		names := make([][]byte, 0, n)
 		begin := len(dst)
-		dst = m.reserveRanks(appendBytes(appendArray(dst, 1+2*n), key), &z, from, end, true)
+		dst = ex.reserveRanks(appendBytes(appendArray(dst, 1+2*n), key), &z, from, end, true)
 		z.Each(from, end, back, func(x collection.Member) bool {
 			names = append(names, codec.BytesOf(x.Name))
 			dst = appendBytes(appendBytes(dst, x.Name), collection.AppendScore(nil, x.Score))
-			return len(dst)-begin <= m.maxReply()
+			return len(dst)-begin <= ex.maxReply()
 		})
-		if len(dst)-begin > m.maxReply() {
-			return m.refuse(dst[:begin], "ERR so many members are more than %d bytes", m.maxReply())
+		if len(dst)-begin > ex.maxReply() {
+			return ex.refuse(dst[:begin], "ERR so many members are more than %d bytes", ex.maxReply())
 		}
 		switch n {
 		case 0:
 		case z.Len():
-			m.st.emptied(it, event, ofZSets)
+			ex.st.RemoveEmptied(it, event, store.OfZSets)
 		default:
-			m.zremove(it, key, event, names)
+			ex.zremove(it, key, event, names)
 		}
 		return dst
 	}
 	return appendNil(dst)
 }
 
-func (m *Machine) zrank(c *Command, it *item, dst []byte) []byte {
-	z := it.zset()
+func (ex *executor) zrank(c *Command, it *item, dst []byte) []byte {
+	z := it.ZSet()
 	s, there := z.Find(c.Args[1])
 	if !there {
 		return appendNil(dst)
@@ -279,16 +280,7 @@ func (m *Machine) zrank(c *Command, it *item, dst []byte) []byte {
 		at = z.Len() - 1 - at
 	}
 	if c.Flags&FlagValues != 0 {
-		return appendScoreOf(appendInt(appendArray(dst, 2), int64(at)), it.dict(), c.Args[1])
+		return appendScoreOf(appendInt(appendArray(dst, 2), int64(at)), it.Dict(), c.Args[1])
 	}
 	return appendInt(dst, int64(at))
-}
-
-// zset is what the item holds; an empty one if it is nil.
-func (it *item) zset() collection.ZSet {
-	if it == nil {
-		return collection.ZSet{}
-	}
-	c := it.content()
-	return c.ZSet()
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // zspan finds the members that a range means: those from one place to another.
@@ -90,7 +91,7 @@ func beyondEdge(edge []byte, name string, upper bool) bool {
 }
 
 // reserveRanks makes room for a long range of members.
-func (m *Machine) reserveRanks(dst []byte, z *collection.ZSet, from, to int, scores bool) []byte {
+func (ex *executor) reserveRanks(dst []byte, z *collection.ZSet, from, to int, scores bool) []byte {
 	const long = 256
 	if to-from < long {
 		return dst
@@ -101,41 +102,41 @@ func (m *Machine) reserveRanks(dst []byte, z *collection.ZSet, from, to int, sco
 	}
 	z.Each(from, to, false, func(x collection.Member) bool {
 		size += len(x.Name) + extra
-		return size <= m.maxReply()
+		return size <= ex.maxReply()
 	})
 	return reserve(dst, int64(size))
 }
 
 // appendRanks answers members from one place to another, with FlagValues their scores, too.
-func (m *Machine) appendRanks(c *Command, dst []byte, z *collection.ZSet, from, to int) []byte {
+func (ex *executor) appendRanks(c *Command, dst []byte, z *collection.ZSet, from, to int) []byte {
 	begin, each := len(dst), 1
 	if c.Flags&FlagValues != 0 {
 		each = 2
 	}
-	dst = appendArray(m.reserveRanks(dst, z, from, to, each == 2), each*(to-from))
+	dst = appendArray(ex.reserveRanks(dst, z, from, to, each == 2), each*(to-from))
 	z.Each(from, to, c.Flags&FlagRev != 0, func(x collection.Member) bool {
 		if dst = appendBytes(dst, x.Name); each == 2 {
 			dst = collection.AppendScore(append(dst, byte(ResultBytes), collection.ScoreBytes), x.Score)
 		}
-		return len(dst)-begin <= m.maxReply()
+		return len(dst)-begin <= ex.maxReply()
 	})
-	if len(dst)-begin > m.maxReply() {
-		return m.refuse(dst[:begin], "ERR these members are more than %d bytes; use LIMIT, or ZSCAN", m.maxReply())
+	if len(dst)-begin > ex.maxReply() {
+		return ex.refuse(dst[:begin], "ERR these members are more than %d bytes; use LIMIT, or ZSCAN", ex.maxReply())
 	}
 	return dst
 }
 
-func (m *Machine) zrange(c *Command, it *item, dst []byte) []byte {
-	z := it.zset()
+func (ex *executor) zrange(c *Command, it *item, dst []byte) []byte {
+	z := it.ZSet()
 	from, to, fault := c.zspan(&z, c.Args[1:])
 	if fault != "" {
 		return appendError(dst, fault)
 	}
-	return m.appendRanks(c, dst, &z, from, to)
+	return ex.appendRanks(c, dst, &z, from, to)
 }
 
-func (m *Machine) zcount(c *Command, it *item, dst []byte) []byte {
-	z := it.zset()
+func (ex *executor) zcount(c *Command, it *item, dst []byte) []byte {
+	z := it.ZSet()
 	from, to, fault := c.zspan(&z, c.Args[1:])
 	if fault != "" {
 		return appendError(dst, fault)
@@ -143,8 +144,8 @@ func (m *Machine) zcount(c *Command, it *item, dst []byte) []byte {
 	return appendInt(dst, int64(to-from))
 }
 
-func (m *Machine) zremRange(c *Command, it *item, dst []byte) []byte {
-	z := it.zset()
+func (ex *executor) zremRange(c *Command, it *item, dst []byte) []byte {
+	z := it.ZSet()
 	from, to, fault := c.zspan(&z, c.Args[1:])
 	if fault != "" {
 		return appendError(dst, fault)
@@ -160,10 +161,10 @@ func (m *Machine) zremRange(c *Command, it *item, dst []byte) []byte {
 		event = "zremrangebylex"
 	}
 	if to-from == z.Len() {
-		m.st.emptied(it, event, ofZSets)
+		ex.st.RemoveEmptied(it, event, store.OfZSets)
 		return appendInt(dst, int64(to))
 	}
-	if fault = m.goThroughRemoved(int64(to - from)); fault != "" {
+	if fault = ex.goThroughRemoved(int64(to - from)); fault != "" {
 		return appendError(dst, fault)
 	}
 	names := make([][]byte, 0, to-from)
@@ -171,5 +172,14 @@ func (m *Machine) zremRange(c *Command, it *item, dst []byte) []byte {
 		names = append(names, codec.BytesOf(x.Name))
 		return true
 	})
-	return appendInt(dst, m.zremove(it, c.Args[0], event, names))
+	return appendInt(dst, ex.zremove(it, c.Args[0], event, names))
+}
+
+func removedRange(c *Command, it *item) int64 {
+	if it.Kind() != collection.KindZSet {
+		return perArgument(c, it)
+	}
+	z := it.ZSet()
+	from, to, _ := c.zspan(&z, c.Args[1:])
+	return unlessAll(int64(to-from), it)
 }

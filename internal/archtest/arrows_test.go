@@ -67,7 +67,7 @@ var arrows = map[string][]string{
 	"raftlog/raftlogtest":    {"raft", "raftlog", "internal/testenv"},
 	"snapshot":               {"raft", "internal/sys"},
 	"snapshot/snapshottest":  {"raft", "snapshot", "statemachine"},
-	"statemachine":           {"internal/rdb", "raft", "statemachine/internal/codec", "statemachine/internal/collection", "statemachine/internal/stream", "statemachine/internal/hll"},
+	"statemachine":           {"internal/rdb", "raft", "statemachine/internal/codec", "statemachine/internal/collection", "statemachine/internal/store", "statemachine/internal/stream", "statemachine/internal/hll"},
 	"transport":              {"raft", "internal/pemfile", "internal/sys"},
 	"node":                   {"raft"},
 	"config":                 {},
@@ -118,6 +118,7 @@ var arrows = map[string][]string{
 	"statemachine/internal/hll":        {},
 	"statemachine/internal/codec":      {},
 	"statemachine/internal/collection": {"statemachine/internal/codec"},
+	"statemachine/internal/store":      {"internal/rdb", "raft", "statemachine/internal/codec", "statemachine/internal/collection", "statemachine/internal/stream"},
 	"statemachine/internal/stream":     {"internal/rdb", "statemachine/internal/codec", "statemachine/internal/collection"},
 }
 

@@ -47,8 +47,8 @@ var collectionMutants = []mutant{
 	{"what is acknowledged stays pending", "XACK ends a delivery", "statemachine/internal/stream/groups.go", []edit{
 		{"	s.disown(of, old)\n	of.Pending--\n", "	s.disown(of, old)\n"},
 	}, []string{replicas}},
-	{"a frozen view follows a large collection", "a frozen view is a point in time", "statemachine/keyspace.go", []edit{
-		{"	s.view.keepKey(s.keyspace, it)\n", "	if it.content().Large == nil {\n		s.view.keepKey(s.keyspace, it)\n	}\n"},
+	{"a frozen view follows a large collection", "a frozen view is a point in time", "statemachine/internal/store/keys.go", []edit{
+		{"	s.listener.BeforeChange(s.selected, it)\n", "	if it.Content().Large == nil {\n		s.listener.BeforeChange(s.selected, it)\n	}\n"},
 	}, []string{replicas}},
 	{"a backup has no end", "a backup that was cut off is no backup", "internal/backup/backup.go", []edit{
 		{"	return z.Close()\n}\n\n// Reader reads", "	return z.Flush()\n}\n\n// Reader reads"},
@@ -59,13 +59,13 @@ var collectionMutants = []mutant{
 	{"a snapshot on demand is the newest there is", "a backup holds what was acknowledged before it", "node/policy.go", []edit{
 		{"	case r.handed <= p.meta.Last.Index:\n		done := p.wanted\n", "	case p.meta.Last.Index > 0:\n		done := p.wanted\n"},
 	}, []string{replicas}},
-	{"reads see expired fields", "a hash field is invisible from its deadline on", "statemachine/keyspace.go", []edit{
-		{"live && s.fieldsDue(it)", "false"},
+	{"reads see expired fields", "a hash field is invisible from its deadline on", "statemachine/internal/store/keys.go", []edit{
+		{"live && s.FieldsDue(it)", "false"},
 	}, []string{"statemachine TestFieldTTLsAgainstModel"}},
-	{"writes see expired fields", "a script's effects meet the fields that it saw", "statemachine/keyspace.go", []edit{
-		{"it != nil && s.fieldsDue(it)", "false"},
+	{"writes see expired fields", "a script's effects meet the fields that it saw", "statemachine/internal/store/keys.go", []edit{
+		{"it != nil && s.FieldsDue(it)", "false"},
 	}, []string{"statemachine TestScriptSeesNoExpiredField"}},
 	{"a rollback keeps a library change", "a refused transaction has no effect", "statemachine/functions.go", []edit{
-		{"s.onUndo(func() { swap(old) })", "_ = old"},
+		{"s.OnUndo(func() { swap(old) })", "_ = old"},
 	}, []string{"statemachine TestLibrariesSurviveFailedLoadsFlushAndSnapshot"}},
 }

@@ -6,39 +6,39 @@ var limitMutants = []mutant{
 		{"s.rollback()\n		return", "s.commit()\n		return"},
 	}, []string{"statemachine TestRefusedTransactionLeavesNoTrace"}},
 	{"a script survives a refusal", "a limit never splits a transaction or script", "statemachine/view.go", []edit{
-		{"v.m.refused != \"\" && c.Flags&i.optional == 0", "v.m.refused != \"\" && spare"},
+		{"v.m.refused != \"\" && c.Flags&i.optional == 0", "v.m.refused != \"\" && c.Flags&i.optional != 0"},
 	}, []string{"statemachine TestLimitsNeverSplitTransactionsOrScripts"}},
 	{"old transactions roll back", "old entries keep their meaning", "statemachine/block.go", []edit{
 		{" && m.st.level >= rollbackLevel", ""},
 	}, []string{"statemachine TestOnlyRefusalsRollBack"}},
-	{"the journal shares a collection", "a limit never splits a transaction or script", "statemachine/rollback.go", []edit{
+	{"the journal shares a collection", "a limit never splits a transaction or script", "statemachine/internal/store/journal.go", []edit{
 		{"step.content = step.content.Clone()", "_ = step"},
 	}, []string{"statemachine TestRefusedTransactionLeavesNoTrace"}},
-	{"a rollback forgets deleted keys", "a limit never splits a transaction or script", "statemachine/rollback.go", []edit{
+	{"a rollback forgets deleted keys", "a limit never splits a transaction or script", "statemachine/internal/store/journal.go", []edit{
 		{"\t\td.in.reinsert(d.it, d.deadline)\n", ""},
 	}, []string{"statemachine TestRefusedTransactionLeavesNoTrace"}},
 	{"a rollback forgets field TTLs", "a limit never splits a transaction or script", "statemachine/internal/collection/fieldttl.go", []edit{
 		{"t.edits != nil && old.deadline != deadline", "false"},
 	}, []string{"statemachine TestRollbackRestoresFieldTTLs"}},
 	{"a script's changes in place stay", "only the log changes the state", "statemachine/inplace.go", []edit{
-		{"e.Undo()", "e.Keep()"},
+		{"s.Rollback()", "s.Commit()"},
 	}, []string{"statemachine TestScriptRemovesAnyNumberOfMembers"}},
 	{"reads run beside a script in place", "only the log changes the state", "server/resp/scripts.go", []edit{
 		{"!h.view.InPlace() && ", ""},
 	}, []string{"server/resp TestReadsNeverSeeAScriptThatRunsInPlace"}},
 	{"a snapshot repeats a restored key", "a rollback leaves a snapshot intact", "statemachine/freeze.go", []edit{
-		{"if d.any && it.key() == d.key {", "if false {"},
+		{"if d.any && it.Key() == d.key {", "if false {"},
 	}, []string{"statemachine TestRefusedTransactionLeavesNoTrace"}},
 	{"an oversized value leaves its transaction open", "a limit never splits a transaction or script", "server/resp/conn.go", []edit{
 		{"c.multi.failed = true", "c.multi.failed = false"},
 	}, []string{"server/resp TestNodeLimitsNeverSplitATransaction"}},
 	{"removals count against the budget", "removing data is never refused for its size", "statemachine/budgets.go", []edit{
-		{"if m.st.level >= budgetLevel {", "if false {"},
+		{"if ex.st.level >= budgetLevel {", "if false {"},
 	}, []string{"statemachine TestRemovingIsNeverRefusedForItsSize"}},
 	{"a patch writes into a shared page", "old versions of a string never change", "statemachine/internal/collection/paged.go", []edit{
 		{"*leaf = *(*page)(n.to)", "leaf = (*page)(n.to)"},
 	}, []string{"statemachine TestPagedStringsEqualFlatOnes"}},
-	{"an upgrade keeps the old hash of long strings", "the running hash equals that of a restored state", "statemachine/level.go", []edit{
+	{"an upgrade keeps the old hash of long strings", "the running hash equals that of a restored state", "statemachine/internal/store/digest.go", []edit{
 		{"ks.rehashLongStrings()", "_ = ks"},
 	}, []string{"statemachine TestUpgradeRehashesLongStrings"}},
 	{"a burst overruns the pub/sub reader", "a large transaction disconnects no subscriber", "server/feed/pace.go", []edit{

@@ -16,6 +16,6 @@ var listMutants = []mutant{
 		{"	if c.Num >= 0 {\n		slices.Reverse(parts)", "	if false {\n		slices.Reverse(parts)"},
 	}, []string{"statemachine TestRemoveAllOver"}},
 	{"LMOVE pops first", "a list that is moved within itself is never gone", "statemachine/lists.go", []edit{
-		{"	m.st.pushed(there, to, c.Flags&FlagToRight != 0, codec.BytesOf(e))\n	m.st.popped(it, from, c.Flags&FlagRight != 0, 1)\n", "	m.st.popped(it, from, c.Flags&FlagRight != 0, 1)\n	m.st.pushed(there, to, c.Flags&FlagToRight != 0, codec.BytesOf(e))\n"},
+		{"\tex.st.pushed(there, to, c.Flags&FlagToRight != 0, codec.BytesOf(e))\n\tex.st.popped(it, from, c.Flags&FlagRight != 0, 1)\n", "\tex.st.popped(it, from, c.Flags&FlagRight != 0, 1)\n\tex.st.pushed(there, to, c.Flags&FlagToRight != 0, codec.BytesOf(e))\n"},
 	}, []string{"statemachine TestTurningAListKeepsTheKey"}},
 }

@@ -21,10 +21,10 @@ var memoryMutants = []mutant{
 		{"m.st, m.over, m.err = s, nil, nil", "m.st, m.err = s, nil"},
 	}, []string{"statemachine TestRestoreReleasesTheOldState"}},
 	{"eviction ignores the version", "a key written since it was picked stays", "statemachine/eviction.go", []edit{
-		{" && ks.version(it) == binary.BigEndian.Uint64(condition[2:])", ""},
+		{" && ks.VersionOf(it) == binary.BigEndian.Uint64(condition[2:])", ""},
 	}, []string{"statemachine TestEvictionRechecksItsVictims"}},
 	{"keys are evicted inside a transaction", "a transaction sees no key vanish", "statemachine/admission.go", []edit{
-		{" && !s.journal.open", ""},
+		{" && !s.InTransaction()", ""},
 	}, []string{"statemachine TestWritesThatOutrunTheLeaderEvict"}},
 	{"an absent member raises the capacity", "the smallest member can always rejoin", "cmd/raftkv/internal/daemon/datalimit.go", []edit{
 		{"all && capacity > now.Capacity", "capacity > now.Capacity"},
@@ -45,16 +45,16 @@ var memoryMutants = []mutant{
 		{"m.revocable(commands)", "len(commands)"},
 	}, []string{"statemachine TestRollbackMemoryIsBounded"}},
 	{"a transaction forgets its deferred removals", "a deferred removal takes place", "statemachine/deferred.go", []edit{
-		{"if s.journal.open {", "if false {"},
+		{"if s.InTransaction() {", "if false {"},
 	}, []string{"statemachine TestRemovalsWithoutMemoryAgainstThoseWithIt"}},
-	{"writes overlook a deferred removal", "a limit never splits a transaction or script", "statemachine/keyspace.go", []edit{
+	{"writes overlook a deferred removal", "a limit never splits a transaction or script", "statemachine/internal/store/keys.go", []edit{
 		{"if s.noteLookup(it); it != nil", "if it != nil"},
 	}, []string{"statemachine TestTransactionThatNeedsADeferredKeyHasNoEffect"}},
 	{"all events are buffered", "no transaction or script exhausts the memory", "statemachine/rollback.go", []edit{
-		{"j.changeBytes > capacity/16", "false"},
+		{"h.bytes > capacity/16", "false"},
 	}, []string{"statemachine TestTransactionDoesNotBufferAllEvents"}},
 	{"dropped events are not repeated", "observers see every change", "statemachine/block.go", []edit{
-		{"if s.journal.dropped {", "if false {"},
+		{"if s.held.dropped {", "if false {"},
 	}, []string{"statemachine TestTransactionDoesNotBufferAllEvents"}},
 	{"the overlay outlives its run", "the leader holds a script's writes once", "statemachine/machine.go", []edit{
 		{"\tm.releaseView()\n", ""},
@@ -65,7 +65,7 @@ var memoryMutants = []mutant{
 	{"temporary memory is not checked", "no command exhausts the memory", "statemachine/scratch.go", []edit{
 		{"bytes > most", "bytes < 0"},
 	}, []string{"statemachine TestTemporaryMemoryIsBounded"}},
-	{"pending entries are free", "consumers that never acknowledge stop at the hard limit", "statemachine/growth.go", []edit{
+	{"pending entries are free", "consumers that never acknowledge stop at the hard limit", "statemachine/groups.go", []edit{
 		{"return checkHardLimit", "return checkNothing"},
 	}, []string{"statemachine TestSessionsAndPendingEntriesStopAtTheHardLimit"}},
 	{"sessions drop their newest result", "a retried pop gets its element", "statemachine/admission.go", []edit{

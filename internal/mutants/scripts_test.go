@@ -3,10 +3,10 @@ package mutants
 // Scripts: from the state that they see to the entry with what they did.
 var scriptMutants = []mutant{
 	{"what a script did holds at any place", "an entry stands behind exactly what its script saw", "statemachine/effects.go", []edit{
-		{"	if c.Seq != uint64(s.applied.Index) || c.Num != int64(s.now) {", "	if false {"},
+		{"\tif c.Seq != uint64(s.Applied.Index) || c.Num != int64(s.Now) {", "\tif false {"},
 	}, []string{"statemachine TestEffectsOfAnotherPlaceDoNothing"}},
-	{"a key that a script removed is still seen", "scripts see what those before them did", "statemachine/overlay.go", []edit{
-		{"	s.over.taken[it.key()] = struct{}{}\n", ""},
+	{"a key that a script removed is still seen", "scripts see what those before them did", "statemachine/internal/store/overlay.go", []edit{
+		{"\ts.over.taken[it.Key()] = struct{}{}\n", ""},
 	}, []string{"statemachine TestViewAgainstMachine"}},
 	{"a script that exceeds a limit leaves what it wrote", "a script that exceeds a limit did nothing", "statemachine/view.go", []edit{
 		{"		v.undo()\n", ""},

@@ -30,7 +30,7 @@ var simMutants = []mutant{
 		{"	return append(dst, k.result...), true\n", "	return dst, false\n"},
 	}, []string{replicas}},
 	{"nothing expires while a view is frozen", "equal state hash at equal index", "statemachine/state.go", []edit{
-		{"	now := s.nowMillis()\n	for range limit {", "	now := s.nowMillis()\n	if s.view != nil {\n		return\n	}\n	for range limit {"},
+		{"\ts.Sweep(limit)\n", "\tif s.view != nil {\n\t\treturn\n\t}\n\ts.Sweep(limit)\n"},
 	}, []string{replicas}},
 	{"a late forward was surely not applied", "surely not applied never shows up", "node/forwarding.go", []edit{
 		{"r.abandonForward(f, ErrTimeout)", "r.endForward(f, ErrTimeout)"},
@@ -52,7 +52,7 @@ var simMutants = []mutant{
 		{"	if r.lead.transfer == None { // asking", "	most := max(r.commit, r.lead.noop)\n	for i := range r.lead.windows {\n		most = max(most, r.lead.windows[i].match, r.lead.windows[i].have)\n	}\n	if r.lead.transfer == None && most < r.log.last().Index {\n		r.lead.uncommitted -= r.log.bytesAbove(most)\n		r.replaceFrom(most+1, nil)\n		for i := range r.lead.windows {\n			r.lead.windows[i].restart(r.lead.windows[i].match + 1)\n		}\n	}\n	if r.lead.transfer == None { // asking"},
 	}, []string{replicas}},
 	{"the state keeps time in whole milliseconds", "time never goes back: the state has the time of its entry", "statemachine/state.go", []edit{
-		{"	s.now = max(s.now, e.Time)", "	s.now = max(s.now, e.Time/millisecond*millisecond)"},
+		{"\ts.Now = max(s.Now, e.Time)", "\ts.Now = max(s.Now, e.Time/millisecond*millisecond)"},
 	}, []string{replicas}},
 	{"a feed forgets that it jumped over changes", "a subscriber sees every change, or is told of the gap", "server/feed/hub.go", []edit{
 		{"		h.last = End(c.Index)\n		h.floor.Store(uint64(c.Index))\n", "		h.last = End(c.Index)\n"},

@@ -24,18 +24,18 @@ var stateMutants = []mutant{
 		{"	dst = m.dispatch(&m.inner, dst)\n	s.keep(e, request, dst[start:])", "	dst = m.dispatch(&m.inner, dst)\n	if dst[start] == byte(ResultError) {\n		return dst\n	}\n	s.keep(e, request, dst[start:])"},
 	}, []string{"statemachine TestErrorUsesTheNumber"}},
 	{"an idle session lives on", "sessions: idle time is log time", "statemachine/sessions.go", []edit{
-		{"	if e == nil || s.idleAt(e) <= s.now {", "	if e == nil {"},
+		{"\tif e == nil || s.idleAt(e) <= s.Now {", "\tif e == nil {"},
 	}, []string{"statemachine TestSessionRemovalIsBounded"}},
 	{"use does not keep a session", "sessions: idle time counts from the last use", "statemachine/sessions.go", []edit{
-		{"	e.used, e.usedAt = uint64(s.applied.Index), s.now\n", "	e.used = uint64(s.applied.Index)\n"},
+		{"\te.used, e.usedAt = uint64(s.Applied.Index), s.Now\n", "\te.used = uint64(s.Applied.Index)\n"},
 	}, []string{"statemachine TestSessionExpiresByLogTime"}},
 	{"the hash forgets the last number of a session", "the state hash covers everything", "statemachine/digest.go", []edit{
 		{"codec.TagSession, s.id, s.last, s.used,", "codec.TagSession, s.id, 0, s.used,"},
 	}, []string{"statemachine TestHashCoversEverything"}},
-	{"the hash forgets deadlines", "the state hash covers everything", "statemachine/digest.go", []edit{
-		{"it.version, uint64(it.deadline), uint64(it.size())", "it.version, 0, uint64(it.size())"},
-	}, []string{"statemachine TestHashCoversEverything"}},
-	{"the hash of an append forgets the old chunk", "the running hash equals the recomputed one", "statemachine/keyspace.go", []edit{
+	{"the hash forgets deadlines", "the state hash covers everything", "statemachine/internal/store/digest.go", []edit{
+		{"it.version, uint64(it.deadline), uint64(it.Size())", "it.version, 0, uint64(it.Size())"},
+	}, []string{"statemachine/internal/store TestDigestCoversEveryPartOfAKey"}},
+	{"the hash of an append forgets the old chunk", "the running hash equals the recomputed one", "statemachine/internal/store/keys.go", []edit{
 		{"	s.running.Sub(it.chunks(k, full))\n", ""},
 	}, []string{"statemachine TestCommands"}},
 	{"an entry is applied twice", "entries are applied one by one, in order", "statemachine/machine.go", []edit{
@@ -44,11 +44,11 @@ var stateMutants = []mutant{
 	{"an unknown command is skipped", "an entry of unknown meaning is never skipped", "statemachine/machine.go", []edit{
 		{"		m.stop(e, unknown.Error())\n", "		_ = unknown\n"},
 	}, []string{"statemachine TestUnknownCommandStops"}},
-	{"a key outlives its deadline", "only applied time decides what has expired", "statemachine/state.go", []edit{
-		{"it.deadline != 0 && it.deadline <= s.nowMillis() }", "it.deadline != 0 && it.deadline+1000 <= s.nowMillis() }"},
+	{"a key outlives its deadline", "only applied time decides what has expired", "statemachine/internal/store/expiry.go", []edit{
+		{"it.deadline != 0 && it.deadline <= s.NowMillis() }", "it.deadline != 0 && it.deadline+1000 <= s.NowMillis() }"},
 	}, []string{"statemachine TestCommands"}},
-	{"an append writes into the frozen view", "a frozen view is a point in time", "statemachine/keyspace.go", []edit{
-		{"	s.view.keepKey(s.keyspace, it)\n	k := xxh3.HashString128(it.key())\n", "	k := xxh3.HashString128(it.key())\n"},
+	{"an append writes into the frozen view", "a frozen view is a point in time", "statemachine/internal/store/keys.go", []edit{
+		{"\ts.listener.BeforeChange(s.selected, it)\n\tk := xxh3.HashString128(it.Key())\n", "\tk := xxh3.HashString128(it.Key())\n"},
 	}, []string{"statemachine TestFrozenViewIsAPointInTime"}},
 	{"a session is changed under the frozen view", "a frozen view is a point in time", "statemachine/sessions.go", []edit{
 		{"func (s *state) touch(e *session) {\n	s.view.keepSession(e)\n", "func (s *state) touch(e *session) {\n"},
@@ -60,12 +60,12 @@ var stateMutants = []mutant{
 		{"	if int64(valueBytes) > l.ValueBytes {", "	if false {"},
 	}, []string{"statemachine TestCapsChangeNothing"}},
 	{"MSETNX writes what it may", "a command takes effect whole or not at all", "statemachine/strings.go", []edit{
-		{"		if _, live := m.st.find(c.Args[i]); live {\n			return appendInt(dst, 0)\n		}\n", "		_ = i\n"},
+		{"\t\tif _, live := ex.st.Find(c.Args[i]); live {\n\t\t\treturn appendInt(dst, 0)\n\t\t}\n", "\t\t_ = i\n"},
 	}, []string{"statemachine TestMachineAgainstModel"}},
 	{"a value stays in the log's memory", "of an entry that a snapshot covers nothing is kept", "statemachine/internal/codec/bytes.go", []edit{
 		{"	v := make([]byte, len(value))\n	copy(v, value)\n	return v\n", "	return value\n"},
 	}, []string{"statemachine TestASnapshotSettlesWhatTheLogLent"}},
 	{"a copied key borrows of an older entry", "of an entry that a snapshot covers nothing is kept", "statemachine/keys.go", []edit{
-		{"	it.settle() // the other item is another version\n	// Both", "	// Both"},
+		{"\tit.Settle() // the other item is another version\n\t// Both", "\t// Both"},
 	}, []string{"statemachine TestASnapshotSettlesWhatTheLogLent"}},
 }

@@ -1,4 +1,4 @@
-package statemachine
+package store
 
 import (
 	"encoding/binary"
@@ -9,60 +9,12 @@ import (
 	"github.com/raftkv/raftkv/internal/testenv"
 )
 
-// check verifies the invariants of table.
-func (t *table) check(tb interface {
-	Helper()
-	Fatalf(string, ...any)
-}) {
-	tb.Helper()
-	if len(t.parts) != 1<<t.depth {
-		tb.Fatalf("%d parts at depth %d", len(t.parts), t.depth)
-	}
-	count := 0
-	for at := 0; at < len(t.parts); {
-		p := t.parts[at]
-		each := 1 << (t.depth - p.depth)
-		for i := range each {
-			if at%each != 0 || t.parts[at+i] != p {
-				tb.Fatalf("part %d of depth %d is not that of its neighbour %d", at, p.depth, at+i)
-			}
-		}
-		held := 0
-		for i, tag := range p.tags {
-			if (tag == 0) != (p.items[i] == nil) {
-				tb.Fatalf("place %d has tag %d, item %v", i, tag, p.items[i])
-			}
-			if tag == 0 {
-				continue
-			}
-			held++
-			hash := t.hash(p.items[i])
-			if tagOf(hash) != tag || t.partOf(hash) != p {
-				tb.Fatalf("item %q is in the wrong place", p.items[i].key())
-			}
-			for j := p.home(tag); j != i; j = p.after(j) {
-				if p.tags[j] == 0 {
-					tb.Fatalf("item %q is behind a free place", p.items[i].key())
-				}
-			}
-		}
-		if held != p.count || held > fullAt(len(p.tags)) {
-			tb.Fatalf("a part of %d places holds %d items, counted %d", len(p.tags), held, p.count)
-		}
-		count += held
-		at += each
-	}
-	if count != t.count {
-		tb.Fatalf("%d items, counted %d", count, t.count)
-	}
-}
-
 // A table and Go's map stay the same while keys come and go, through all sizes of a
 // part and several divisions.
 func TestTableIsAMap(t *testing.T) {
 	seed := testenv.Rand(t).Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))
-	tab, want := newTable(0), map[string]*item{}
+	tab, want := newTable(0), map[string]*Item{}
 	for step := range 40_000 {
 		key := binary.BigEndian.AppendUint16(nil, uint16(random.IntN(12_000)))
 		remove := step%10 < 3
@@ -78,15 +30,15 @@ func TestTableIsAMap(t *testing.T) {
 			tab.remove(it)
 			delete(want, string(key))
 		case !remove && it == nil:
-			it = newItem(key)
+			it = NewItem(key)
 			tab.add(it)
 			want[string(key)] = it
 		}
 		if step%1000 == 0 {
-			tab.check(t)
+			checkTable(t, &tab)
 		}
 	}
-	tab.check(t)
+	checkTable(t, &tab)
 	if len(tab.parts) < 8 || tab.count != len(want) {
 		t.Errorf("seed %d: %d parts, %d items, want %d", seed, len(tab.parts), tab.count, len(want))
 	}
@@ -103,9 +55,9 @@ func TestTableHasTheRoomThatIsAskedFor(t *testing.T) {
 		tab := newTable(n)
 		parts := len(tab.parts)
 		for i := range n {
-			tab.add(newItem(fmt.Append(nil, i)))
+			tab.add(NewItem(fmt.Append(nil, i)))
 		}
-		tab.check(t)
+		checkTable(t, &tab)
 		places := 0
 		for _, p := range tab.parts {
 			places += len(p.tags)
@@ -113,5 +65,12 @@ func TestTableHasTheRoomThatIsAskedFor(t *testing.T) {
 		if len(tab.parts) > parts || places > max(7, 5*n/2) {
 			t.Errorf("%d items: %d parts, made for it %d; %d places", n, len(tab.parts), parts, places)
 		}
+	}
+}
+
+func checkTable(t *testing.T, tab *table) {
+	t.Helper()
+	if err := tab.check(); err != nil {
+		t.Fatal(err)
 	}
 }

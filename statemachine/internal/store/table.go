@@ -1,4 +1,4 @@
-package statemachine
+package store
 
 import "hash/maphash"
 
@@ -15,7 +15,7 @@ import "hash/maphash"
 // anybody sees, and the seed of the hash differs between processes, so that nobody can
 // choose keys that all meet in one place.
 //
-// Invariants (check in the tests verifies them):
+// Invariants (check verifies them):
 //
 //	parts has 2^depth elements; 2^(depth-d) neighbours are the same part of depth d
 //	from the first place of an item's tag to its place none is free
@@ -32,7 +32,7 @@ type part struct {
 	depth uint // its items have so many top bits of their hashes in common
 	count int
 	tags  []uint16
-	items []*item
+	items []*Item
 }
 
 // partSizes are the places that a part may have. The pointers to its items, with
@@ -70,7 +70,7 @@ func newPart(depth uint, items int) *part {
 			break
 		}
 	}
-	return &part{depth: depth, tags: make([]uint16, size), items: make([]*item, size)}
+	return &part{depth: depth, tags: make([]uint16, size), items: make([]*Item, size)}
 }
 
 // tagOf is what a part keeps of a hash; 0 is a free place.
@@ -89,11 +89,11 @@ func (p *part) after(i int) int {
 func (t *table) partOf(hash uint64) *part { return t.parts[hash>>(64-t.depth)] }
 
 // get returns the item with this key, or nil.
-func (t *table) get(key []byte) *item {
+func (t *table) get(key []byte) *Item {
 	hash := maphash.Bytes(t.seed, key)
 	p, tag := t.partOf(hash), tagOf(hash)
 	for i := p.home(tag); p.tags[i] != 0; i = p.after(i) {
-		if p.tags[i] == tag && p.items[i].key() == string(key) {
+		if p.tags[i] == tag && p.items[i].Key() == string(key) {
 			return p.items[i]
 		}
 	}
@@ -101,7 +101,7 @@ func (t *table) get(key []byte) *item {
 }
 
 // add puts in an item whose key is missing.
-func (t *table) add(it *item) {
+func (t *table) add(it *Item) {
 	hash := t.hash(it)
 	p := t.partOf(hash)
 	for p.count >= fullAt(len(p.tags)) {
@@ -112,9 +112,9 @@ func (t *table) add(it *item) {
 	t.count++
 }
 
-func (t *table) hash(it *item) uint64 { return maphash.String(t.seed, it.key()) }
+func (t *table) hash(it *Item) uint64 { return maphash.String(t.seed, it.Key()) }
 
-func (p *part) add(tag uint16, it *item) {
+func (p *part) add(tag uint16, it *Item) {
 	i := p.home(tag)
 	for p.tags[i] != 0 {
 		i = p.after(i)
@@ -124,7 +124,7 @@ func (p *part) add(tag uint16, it *item) {
 }
 
 // remove takes out an item that is there.
-func (t *table) remove(it *item) {
+func (t *table) remove(it *Item) {
 	hash := t.hash(it)
 	p := t.partOf(hash)
 	i := p.home(tagOf(hash))

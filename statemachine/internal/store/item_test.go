@@ -1,4 +1,4 @@
-package statemachine
+package store
 
 import (
 	"bytes"
@@ -9,16 +9,16 @@ import (
 func TestItemKeepsKeysOfAllLengths(t *testing.T) {
 	for n := range 200 {
 		key := bytes.Repeat([]byte{byte(n)}, n)
-		it := newItem(key)
+		it := NewItem(key)
 		it.setValue([]byte("value"))
 		it.extend([]byte("s"))
 		want := string(key)
 		clear(key)
-		if it.key() != want || string(it.value()) != "values" {
-			t.Errorf("key of %d bytes became %q, its value %q", n, it.key(), it.value())
+		if it.Key() != want || string(it.Value()) != "values" {
+			t.Errorf("key of %d bytes became %q, its value %q", n, it.Key(), it.Value())
 		}
 	}
-	if size := unsafe.Sizeof(item{}); size != 32 {
+	if size := unsafe.Sizeof(Item{}); size != 32 {
 		t.Errorf("an item takes %d bytes", size)
 	}
 }
@@ -48,12 +48,12 @@ func TestRoomIsTheSameForAllLengthsThatFit(t *testing.T) {
 
 // What does not fit into the room is copied, to the last byte: another value may lie behind it.
 func TestExtendStaysWithinItsRoom(t *testing.T) {
-	it := newItem([]byte("k"))
+	it := NewItem([]byte("k"))
 	it.extend([]byte("x"))
 	for size := 2; size < 1<<12; size++ {
-		old, room := it.value(), roomFor(size-1)
+		old, room := it.Value(), roomFor(size-1)
 		it.extend([]byte("x"))
-		if moved := &old[0] != &it.value()[0]; moved != (size > room) {
+		if moved := &old[0] != &it.Value()[0]; moved != (size > room) {
 			t.Fatalf("%d bytes, room for %d: moved %v", size, room, moved)
 		}
 	}
@@ -61,20 +61,20 @@ func TestExtendStaysWithinItsRoom(t *testing.T) {
 
 // A value that was set, copied or restored has nothing behind it that is its own.
 func TestExtendWritesOnlyIntoItsOwnRoom(t *testing.T) {
-	it := newItem([]byte("k"))
+	it := NewItem([]byte("k"))
 	array := []byte("0123456789")
 	it.setValue(array[:4])
 	it.extend([]byte("x"))
-	if string(array) != "0123456789" || string(it.value()) != "0123x" {
-		t.Errorf("array %q, value %q", array, it.value())
+	if string(array) != "0123456789" || string(it.Value()) != "0123x" {
+		t.Errorf("array %q, value %q", array, it.Value())
 	}
-	old := it.value()
+	old := it.Value()
 	it.extend([]byte("yz"))
-	if string(old) != "0123x" || string(it.value()) != "0123xyz" || &old[0] != &it.value()[0] {
-		t.Errorf("old %q, value %q", old, it.value())
+	if string(old) != "0123x" || string(it.Value()) != "0123xyz" || &old[0] != &it.Value()[0] {
+		t.Errorf("old %q, value %q", old, it.Value())
 	}
 	it.setValue(nil)
-	if it.value() == nil || len(it.value()) != 0 {
-		t.Errorf("no value is %v", it.value())
+	if it.Value() == nil || len(it.Value()) != 0 {
+		t.Errorf("no value is %v", it.Value())
 	}
 }
