@@ -5,9 +5,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
-	"sync"
-	"time"
 
 	"github.com/raftkv/raftkv/internal/pemfile"
 )
@@ -15,75 +12,31 @@ import (
 // ErrTLS means that Listen can't use the files of Config.TLS.
 var ErrTLS = errors.New("TLS of peers")
 
-// credentials is what the TLS files hold. They are looked at before each
-// handshake and read again when they have changed; files that can't be used
-// leave the old ones in force, with a line in the log.
+// credentials follows the TLS files. They are checked before each handshake; files that can't be read,
+// or that peers would reject, leave the old ones in use, with a line in the log.
 type credentials struct {
-	cfg TLS
-	log *rateLog
-
-	mu    sync.Mutex
-	stamp [3]fileStamp
-	cert  tls.Certificate
-	roots *x509.CertPool
-}
-
-type fileStamp struct {
-	changed time.Time
-	size    int64
+	cfg   TLS
+	log   *rateLog
+	files *pemfile.Reloader
 }
 
 func loadCredentials(cfg TLS, log *rateLog) (*credentials, error) {
-	c := &credentials{cfg: cfg, log: log}
-	stamp, err := c.look()
+	files, err := pemfile.NewReloader(pemfile.Files{Cert: cfg.Cert, Key: cfg.Key, CA: cfg.CA, Mutual: true, Name: cfg.ServerName})
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", ErrTLS, err)
 	}
-	if err := c.load(); err != nil {
-		return nil, err
-	}
-	c.stamp = stamp
-	return c, nil
+	return &credentials{cfg: cfg, log: log, files: files}, nil
 }
 
-func (c *credentials) look() (stamp [3]fileStamp, err error) {
-	for i, name := range []string{c.cfg.Cert, c.cfg.Key, c.cfg.CA} {
-		info, err := os.Stat(name)
-		if err != nil {
-			return stamp, fmt.Errorf("%w: %w", ErrTLS, err)
-		}
-		stamp[i] = fileStamp{info.ModTime(), info.Size()}
+// Certificate loads the TLS files if they have changed, and returns the certificate and the CAs in use; roots is nil
+// without TLS. The error says why changed files are not in use. Connections between nodes last long, so call it
+// periodically: otherwise a good renewal may be overwritten by a bad one before any handshake has loaded it.
+func (t *Transport) Certificate() (cert tls.Certificate, roots *x509.CertPool, err error) {
+	if t.tls == nil {
+		return cert, nil, nil
 	}
-	return stamp, nil
-}
-
-func (c *credentials) load() error {
-	cert, err := pemfile.KeyPair(c.cfg.Cert, c.cfg.Key)
-	if err != nil {
-		return fmt.Errorf("%w: certificate %s with key %s: %w", ErrTLS, c.cfg.Cert, c.cfg.Key, err)
-	}
-	roots, err := pemfile.Authorities(c.cfg.CA)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrTLS, err)
-	}
-	c.cert, c.roots = cert, roots
-	return nil
-}
-
-// current returns what is in force now.
-func (c *credentials) current() (tls.Certificate, *x509.CertPool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	stamp, err := c.look()
-	if err == nil && stamp != c.stamp {
-		if err = c.load(); err == nil {
-			c.stamp = stamp
-		}
-	}
-	if err != nil {
-		c.log.warn("tls files", "reloading the peer TLS files failed; keeping the old ones", "error", err)
-	}
-	return c.cert, c.roots
+	c, err := t.tls.files.Current()
+	return c.Pair, c.Roots, err
 }
 
 func (c *credentials) server() (*tls.Config, error) { return c.config(x509.ExtKeyUsageClientAuth) }
@@ -94,7 +47,11 @@ func (c *credentials) client() (*tls.Config, error) { return c.config(x509.ExtKe
 // by the library, because there is no host name to compare: who dials knows an
 // address only. usage is what that certificate must be good for.
 func (c *credentials) config(usage x509.ExtKeyUsage) (*tls.Config, error) {
-	cert, roots := c.current()
+	now, err := c.files.Current()
+	if err != nil {
+		c.log.warn("tls files", "reloading the peer TLS files failed; keeping the old ones", "error", err)
+	}
+	cert, roots := now.Pair, now.Roots
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		Certificates:           []tls.Certificate{cert},

@@ -231,3 +231,33 @@ func TestTLSFilesMustBeGood(t *testing.T) {
 		}
 	}
 }
+
+// A renewal that peers would reject must not replace working files: the next reconnect would fail.
+func TestUnusableRenewalIsNotLoaded(t *testing.T) {
+	ca := newAuthority(t)
+	for name, change := range map[string]func(*x509.Certificate){
+		"no clientAuth": func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] },
+		"no serverAuth": func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[1:] },
+		"expired":       func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) },
+		"not yet valid": func(c *x509.Certificate) { c.NotBefore = time.Now().Add(30 * time.Minute) },
+		"another name":  func(c *x509.Certificate) { c.DNSNames = []string{"else.test"} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			own, other := ca.issue(t, dir, nil), ca.issue(t, t.TempDir(), nil)
+			own.ServerName, other.ServerName = "raftkv.test", "raftkv.test"
+			echo := func(body []byte) []byte { return body }
+			a, b := run(t, Config{TLS: own, Exchange: echo}, helloOf(1)), run(t, Config{TLS: other, Exchange: echo}, helloOf(2))
+			ca.issue(t, dir, func(c *x509.Certificate) { c.Subject.CommonName = "of another length"; change(c) })
+			if _, err := a.Exchange(t.Context(), b.Addr().String(), []byte("x")); err != nil {
+				t.Errorf("dialling: %v", err)
+			}
+			if _, err := b.Exchange(t.Context(), a.Addr().String(), []byte("x")); err != nil {
+				t.Errorf("accepting: %v", err)
+			}
+			if a.log.lines("keeping the old ones") != 1 {
+				t.Errorf("log:\n%s", a.log)
+			}
+		})
+	}
+}

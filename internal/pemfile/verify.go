@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -55,6 +56,11 @@ func Of(pair tls.Certificate, roots *x509.CertPool, now time.Time, usages ...x50
 	if now.Before(v.From) {
 		return v, fmt.Errorf("it is not valid before %s; check the clocks of this machine and of the one that signed it", v.From.Format(time.DateTime))
 	}
+	for _, usage := range usages {
+		if allowed := shown[0].ExtKeyUsage; len(allowed) > 0 && !slices.Contains(allowed, usage) && !slices.Contains(allowed, x509.ExtKeyUsageAny) {
+			return v, fmt.Errorf("incompatible key usage: extendedKeyUsage lacks %s", usageNames[usage])
+		}
+	}
 	if roots == nil || now.After(v.Until) {
 		return v, nil
 	}
@@ -69,6 +75,8 @@ func Of(pair tls.Certificate, roots *x509.CertPool, now time.Time, usages ...x50
 	}
 	return v, nil
 }
+
+var usageNames = map[x509.ExtKeyUsage]string{x509.ExtKeyUsageServerAuth: "serverAuth", x509.ExtKeyUsageClientAuth: "clientAuth"}
 
 // soonest is how long before its end a certificate is due at most.
 const soonest = 30 * 24 * time.Hour

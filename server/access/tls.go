@@ -5,9 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync"
-	"time"
 
 	"github.com/raftkv/raftkv/internal/pemfile"
 )
@@ -21,98 +19,80 @@ type TLSFiles struct {
 	Require bool
 }
 
-// ServerTLS reads the files and makes the configuration of a listener. The files
-// are looked at before each handshake and read again when they have changed; if
-// they can't be used then, the old ones stay in force and log is told, once a change.
+// ServerTLS returns the configuration of a listener that follows the files, see [NewTLS].
 func ServerTLS(files TLSFiles, log *slog.Logger) (*tls.Config, error) {
-	k := &keeper{files: files, log: log}
-	stamp, err := k.look()
+	t, err := NewTLS(files, log)
 	if err != nil {
 		return nil, err
 	}
-	if k.config, err = k.load(); err != nil {
-		return nil, err
-	}
-	k.stamp = stamp
-	return &tls.Config{
-		MinVersion: tls.VersionTLS12,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			return k.current(), nil
-		},
-	}, nil
+	return t.Config(), nil
 }
 
-// keeper holds what the files said last. One made from the files serves until
-// they change, so that clients may resume their sessions, and no longer.
-type keeper struct {
-	files TLSFiles
-	log   *slog.Logger
+// TLS follows the TLS files of a listener. It is safe for concurrent use.
+type TLS struct {
+	files   *pemfile.Reloader
+	require bool
+	log     *slog.Logger
 
 	mu     sync.Mutex
-	stamp  [3]fileStamp
-	config *tls.Config
-	failed string // the fault that was told last
+	from   *pemfile.Credentials
+	config *tls.Config // made of from, and kept until that changes, so that clients can resume their sessions
+	failed string      // the error that was logged last
 }
 
-type fileStamp struct {
-	changed time.Time
-	size    int64
-}
-
-func (k *keeper) look() (stamp [3]fileStamp, err error) {
-	for i, name := range []string{k.files.Cert, k.files.Key, k.files.CA} {
-		if name == "" {
-			continue
-		}
-		info, err := os.Stat(name)
-		if err != nil {
-			return stamp, fmt.Errorf("TLS of clients: %w", err)
-		}
-		stamp[i] = fileStamp{info.ModTime(), info.Size()}
-	}
-	return stamp, nil
-}
-
-func (k *keeper) load() (*tls.Config, error) {
-	cert, err := pemfile.KeyPair(k.files.Cert, k.files.Key)
+// NewTLS reads the files. They are checked before each handshake and read again when they have changed. Files that
+// can't be read, or that clients would reject, leave the old ones in use; log gets one line for each such error.
+func NewTLS(files TLSFiles, log *slog.Logger) (*TLS, error) {
+	r, err := pemfile.NewReloader(pemfile.Files{Cert: files.Cert, Key: files.Key, CA: files.CA})
 	if err != nil {
-		return nil, fmt.Errorf("TLS of clients: certificate %s with key %s: %w", k.files.Cert, k.files.Key, err)
-	}
-	c := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{cert}}
-	if k.files.CA == "" {
-		return c, nil
-	}
-	if c.ClientCAs, err = ReadCA(k.files.CA); err != nil {
 		return nil, fmt.Errorf("TLS of clients: %w", err)
 	}
-	c.ClientAuth = tls.VerifyClientCertIfGiven
-	if k.files.Require {
-		c.ClientAuth = tls.RequireAndVerifyClientCert
+	t := &TLS{files: r, require: files.Require, log: log}
+	t.current()
+	return t, nil
+}
+
+// Config returns the configuration for listeners.
+func (t *TLS) Config() *tls.Config {
+	return &tls.Config{
+		MinVersion:         tls.VersionTLS12,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return t.current(), nil },
 	}
-	return c, nil
+}
+
+// Certificate loads the files if they have changed, and returns the certificate in use. The error says why changed
+// files are not in use.
+func (t *TLS) Certificate() (tls.Certificate, error) {
+	c, err := t.files.Current()
+	return c.Pair, err
 }
 
 // ReadCA reads the certificates of authorities, PEM.
 func ReadCA(name string) (*x509.CertPool, error) { return pemfile.Authorities(name) }
 
-// current is what is in force now.
-func (k *keeper) current() *tls.Config {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	stamp, err := k.look()
-	if err == nil && stamp != k.stamp {
-		var c *tls.Config
-		if c, err = k.load(); err == nil {
-			k.stamp, k.config = stamp, c
-			k.log.Info("reloaded the client TLS files")
+// current returns the configuration for one handshake.
+func (t *TLS) current() *tls.Config {
+	c, err := t.files.Current()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if c != t.from {
+		if t.from != nil {
+			t.log.Info("reloaded the client TLS files")
+		}
+		t.from, t.config = c, &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{c.Pair}, ClientCAs: c.Roots}
+		if c.Roots != nil {
+			t.config.ClientAuth = tls.VerifyClientCertIfGiven
+			if t.require {
+				t.config.ClientAuth = tls.RequireAndVerifyClientCert
+			}
 		}
 	}
 	switch {
 	case err == nil:
-		k.failed = ""
-	case k.failed != err.Error():
-		k.failed = err.Error()
-		k.log.Error("reloading the client TLS files failed; keeping the old ones", "err", err)
+		t.failed = ""
+	case t.failed != err.Error():
+		t.failed = err.Error()
+		t.log.Error("reloading the client TLS files failed; keeping the old ones", "err", err)
 	}
-	return k.config
+	return t.config
 }

@@ -156,6 +156,9 @@ func TestFilesAreReadAgain(t *testing.T) {
 	if n := strings.Count(lines.String(), "keeping the old ones"); n != 1 {
 		t.Errorf("the fault was told %d times: %s", n, lines.String())
 	}
+	ca.IssueUntil(t, time.Now().Add(-time.Minute), dir, "n1", 5)
+	touch()
+	expect(3) // an expired renewal is not loaded
 	ca.Issue(t, dir, "n1", 4)
 	touch()
 	expect(4)

@@ -47,23 +47,24 @@ type daemon struct {
 	// control is how whoever runs the process changes the node meanwhile.
 	control *Control
 
-	id        *identity.Identity
-	transport *transport.Transport
-	store     *raftlog.Bolt
-	snapshots *snapshot.Dir
-	node      *node.Node
-	feed      *feed.Hub // what happened to the keys, as they are applied
-	access    *access.Store
-	clientTLS *tls.Config // nil: clients come in clear text
-	clients   *resp.Server
-	sentinel  *resp.Server // nil without sentinel.listen
-	peers     *peers.Peers
-	socket    net.Listener // nil without redis.unix_socket
-	scripts   *resp.Scripts
-	cluster   *live.Live // what people see of the cluster
-	waits     *resp.Waits
-	limit     *dataLimit
-	http      *httpapi.Server
+	id         *identity.Identity
+	transport  *transport.Transport
+	store      *raftlog.Bolt
+	snapshots  *snapshot.Dir
+	node       *node.Node
+	feed       *feed.Hub // what happened to the keys, as they are applied
+	access     *access.Store
+	clientTLS  *tls.Config // nil: clients come in clear text
+	clientCert *access.TLS // follows the files behind clientTLS
+	clients    *resp.Server
+	sentinel   *resp.Server // nil without sentinel.listen
+	peers      *peers.Peers
+	socket     net.Listener // nil without redis.unix_socket
+	scripts    *resp.Scripts
+	cluster    *live.Live // what people see of the cluster
+	waits      *resp.Waits
+	limit      *dataLimit
+	http       *httpapi.Server
 
 	phase   atomic.Pointer[string] // what the start waits for; nil once the node runs
 	running atomic.Bool

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"time"
@@ -13,41 +14,61 @@ import (
 )
 
 const (
-	certificatesEvery = time.Minute    // how often the files are looked at: they are read anew when they change
-	certificatesAgain = 24 * time.Hour // how often the log repeats that one runs out
+	certificatesEvery = 10 * time.Second // how often the files are checked for changes
+	certificatesAgain = 24 * time.Hour   // how often the log repeats that one runs out
 )
 
-// certificate is one that this node shows, as its file has it.
+// certificate is one that this node presents.
 type certificate struct {
 	use, key, file string // use: peer or client; key: that of the configuration
 	valid          pemfile.Validity
 	fault          error // why others refuse it, or why there is none
+	stale          error // why the node does not use the files as they are now
+}
+
+// describeCertificate checks a certificate as the other side does.
+func describeCertificate(use, file string, pair tls.Certificate, roots *x509.CertPool, now time.Time) certificate {
+	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	if use == "peer" { // nodes are both sides of their connections
+		usages = append(usages, x509.ExtKeyUsageClientAuth)
+	}
+	c := certificate{use: use, key: "tls." + use + ".cert", file: file}
+	c.valid, c.fault = pemfile.Of(pair, roots, now, usages...)
+	return c
 }
 
 // certificates reads those that the configuration names.
 func certificates(c config.TLS, now time.Time) (list []certificate) {
-	add := func(use, cert, key, ca string, usages ...x509.ExtKeyUsage) {
-		if cert == "" {
+	add := func(use string, files pemfile.Files) {
+		if files.Cert == "" {
 			return
 		}
-		l := certificate{use: use, key: "tls." + use + ".cert", file: cert}
-		defer func() { list = append(list, l) }()
-		pair, err := pemfile.KeyPair(cert, key)
-		if err != nil {
-			l.fault = err
-			return
+		if loaded, err := files.Load(); err != nil {
+			list = append(list, certificate{use: use, key: "tls." + use + ".cert", file: files.Cert, fault: err})
+		} else {
+			list = append(list, describeCertificate(use, files.Cert, loaded.Pair, loaded.Roots, now))
 		}
-		var roots *x509.CertPool
-		if ca != "" {
-			if roots, l.fault = pemfile.Authorities(ca); l.fault != nil {
-				return
-			}
-		}
-		l.valid, l.fault = pemfile.Of(pair, roots, now, usages...)
 	}
-	// Nodes are both sides of their connections.
-	add("peer", c.Peer.Cert, c.Peer.Key, c.Peer.CA, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
-	add("client", c.Client.Cert, c.Client.Key, "") // its ca is for those of clients
+	add("peer", pemfile.Files{Cert: c.Peer.Cert, Key: c.Peer.Key, CA: c.Peer.CA})
+	add("client", pemfile.Files{Cert: c.Client.Cert, Key: c.Client.Key}) // its ca is for those of clients
+	return list
+}
+
+// certificatesInUse makes the listeners load changed files, and returns the certificates that they present.
+func (d *daemon) certificatesInUse(now time.Time) (list []certificate) {
+	add := func(use, file string, pair tls.Certificate, roots *x509.CertPool, stale error) {
+		c := describeCertificate(use, file, pair, roots, now)
+		c.stale = stale
+		list = append(list, c)
+	}
+	if d.transport != nil && d.cfg.TLS.Peer.Cert != "" {
+		pair, roots, err := d.transport.Certificate()
+		add("peer", d.cfg.TLS.Peer.Cert, pair, roots, err)
+	}
+	if d.clientCert != nil {
+		pair, err := d.clientCert.Certificate()
+		add("client", d.cfg.TLS.Client.Cert, pair, nil, err)
+	}
 	return list
 }
 
@@ -56,6 +77,8 @@ func (c certificate) warning(now time.Time) string {
 	const renew = "renew it; the node reloads the file automatically"
 	at := c.valid.Until.Local().Format(time.DateTime)
 	switch {
+	case c.stale != nil:
+		return fmt.Sprintf("the changed files of tls.%s were not loaded: %v; the node keeps the previous certificate, valid until %s; fix the files before it restarts", c.use, c.stale, at)
 	case c.fault != nil:
 		return fmt.Sprintf("%s %s is refused: %v", c.key, c.file, c.fault)
 	case c.valid.Ended(now):
@@ -80,7 +103,7 @@ func (d *daemon) watchCertificates(ctx context.Context) {
 			at = now
 		}
 		var warnings []string
-		for _, c := range certificates(d.cfg.TLS, now) {
+		for _, c := range d.certificatesInUse(now) {
 			w := c.warning(now)
 			if w != "" {
 				warnings = append(warnings, w)
@@ -103,15 +126,15 @@ func (d *daemon) watchCertificates(ctx context.Context) {
 var certificateEnds = prometheus.NewDesc("raftkv_certificate_not_after_seconds",
 	"Expiry time of this node's peer or client certificate, in seconds since the Unix epoch.", []string{"use"}, nil)
 
-// certificateMetrics reads the files when it is asked.
-type certificateMetrics struct{ files config.TLS }
+// certificateMetrics reports the certificates in use.
+type certificateMetrics struct{ d *daemon }
 
 // Describe implements prometheus.Collector.
 func (certificateMetrics) Describe(c chan<- *prometheus.Desc) { c <- certificateEnds }
 
 // Collect implements prometheus.Collector.
 func (m certificateMetrics) Collect(c chan<- prometheus.Metric) {
-	for _, l := range certificates(m.files, time.Now()) {
+	for _, l := range m.d.certificatesInUse(time.Now()) {
 		if !l.valid.Until.IsZero() {
 			c <- prometheus.MustNewConstMetric(certificateEnds, prometheus.GaugeValue, float64(l.valid.Until.Unix()), l.use)
 		}

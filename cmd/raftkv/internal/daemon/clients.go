@@ -38,10 +38,11 @@ func (d *daemon) openAccess() error {
 	if t.Cert == "" {
 		return nil
 	}
-	d.clientTLS, err = access.ServerTLS(access.TLSFiles{Cert: t.Cert, Key: t.Key, CA: t.CA, Require: t.RequireCert}, d.log)
+	d.clientCert, err = access.NewTLS(access.TLSFiles{Cert: t.Cert, Key: t.Key, CA: t.CA, Require: t.RequireCert}, d.log)
 	if err != nil {
 		return fileFault("tls.client", err)
 	}
+	d.clientTLS = d.clientCert.Config()
 	return nil
 }
 

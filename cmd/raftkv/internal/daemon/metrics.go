@@ -17,7 +17,7 @@ func (d *daemon) metrics() *prometheus.Registry {
 		collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(collectors.MetricsGC, collectors.MetricsMemory)),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
-	reg.MustRegister(certificateMetrics{d.cfg.TLS})
+	reg.MustRegister(certificateMetrics{d})
 	counter := func(name, help string, f func() float64) {
 		reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Namespace: "raftkv", Name: name, Help: help}, d.ifRunning(f)))
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftkv/raftkv/config"
 	"github.com/raftkv/raftkv/internal/testcert"
+	"github.com/raftkv/raftkv/transport"
 )
 
 // sound is a configuration of one node that would start here.
@@ -111,14 +112,25 @@ func TestCertificateRunsOut(t *testing.T) {
 	c.TLS.Peer = config.PeerTLS{Cert: f.Cert, Key: f.Key, CA: ca.File}
 	var log strings.Builder
 	d := &daemon{cfg: c, log: slog.New(slog.NewTextHandler(&log, nil))}
+	var err error
+	if d.transport, err = transport.Listen(transport.Config{Listen: "127.0.0.1:0", TLS: &transport.TLS{Cert: f.Cert, Key: f.Key, CA: ca.File}}); err != nil {
+		t.Fatal(err)
+	}
+	defer d.transport.Close()
 	once, cancel := context.WithCancel(t.Context())
 	cancel()
 	d.watchCertificates(once)
 	if w := *d.warnings.Load(); len(w) != 1 || !strings.Contains(w[0], f.Cert) || !strings.Contains(log.String(), "renew it") {
 		t.Errorf("status %q, log %s", w, &log)
 	}
+	// After a renewal that peers would reject, the metric keeps showing the certificate in use.
+	testcert.New(t, "other").Issue(t, dir, "n1", 1<<40)
+	d.watchCertificates(once)
+	if w := *d.warnings.Load(); len(w) != 1 || !strings.Contains(w[0], "were not loaded") || !strings.Contains(log.String(), "unknown authority") {
+		t.Errorf("status %q, log %s", w, &log)
+	}
 	reg := prometheus.NewRegistry()
-	reg.MustRegister(certificateMetrics{c.TLS})
+	reg.MustRegister(certificateMetrics{d})
 	if found, err := reg.Gather(); err != nil || len(found) != 1 || found[0].GetName() != "raftkv_certificate_not_after_seconds" ||
 		found[0].GetMetric()[0].GetGauge().GetValue() != float64(end.Unix()) {
 		t.Errorf("metrics %v, %v; want %d", found, err, end.Unix())
