@@ -3,6 +3,8 @@ package backup
 import (
 	"bytes"
 	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -36,6 +38,8 @@ const (
 	s3Silence = 30 * time.Second
 	// abortGrace is how long a canceled Put waits for the service to discard the uploaded parts.
 	abortGrace = time.Second
+	// abortTimeout is how long that request may go on in the background.
+	abortTimeout = time.Minute
 	// smallObjectBytes is the size below which an object takes one request instead of a multipart upload.
 	smallObjectBytes = 4 << 20
 )
@@ -47,6 +51,7 @@ func IsS3(to string) bool { return strings.HasPrefix(to, s3Scheme) }
 type S3 struct {
 	to             string
 	bucket, prefix string
+	region         string // empty: the service is asked
 	client         *minio.Client
 	guard          *stallGuard
 }
@@ -78,7 +83,7 @@ func NewS3(c S3Config) (*S3, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &S3{to: c.To, bucket: bucket, prefix: prefix, client: client, guard: guard}, nil
+	return &S3{to: c.To, bucket: bucket, prefix: prefix, region: c.Region, client: client, guard: guard}, nil
 }
 
 func (s *S3) String() string { return s.to }
@@ -103,7 +108,7 @@ func (s *S3) Put(ctx context.Context, name string, write func(io.Writer) error) 
 	defer end(nil)
 	r := pipe(write)
 	uploaded := make(chan error, 1)
-	// Ends at most a minute after ctx: the library tries that long to abort an upload. Awaited for abortGrace only.
+	// Ends at most abortTimeout after ctx. Awaited for abortGrace only.
 	go func() { uploaded <- s.upload(ctx, name, r) }()
 	var err error
 	select {
@@ -126,17 +131,68 @@ func (s *S3) upload(ctx context.Context, name string, r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	body, size := io.Reader(bytes.NewReader(head)), int64(len(head))
-	if size == smallObjectBytes {
-		body, size = io.MultiReader(body, r), -1
+	if len(head) == smallObjectBytes {
+		return s.uploadParts(ctx, s.prefix+name, io.MultiReader(bytes.NewReader(head), r))
 	}
-	_, err = s.client.PutObject(ctx, s.bucket, s.prefix+name, body, size, minio.PutObjectOptions{
-		PartSize:       partBytes,
+	_, err = s.client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(head), int64(len(head)), minio.PutObjectOptions{
 		SendContentMd5: true, // buckets with Object Lock require a checksum
-		// Without it parts are framed in signed pieces where there is no TLS, and some services store the frames.
+		// Without it the body is framed in signed pieces where there is no TLS, and some services store the frames.
 		DisableContentSha256: true,
 	})
 	return err
+}
+
+// uploadParts sends r as a multipart upload. The library's PutObject would do that for every service but Google Cloud
+// Storage, where it refuses a stream of unknown size with a checksum.
+func (s *S3) uploadParts(ctx context.Context, key string, r io.Reader) (err error) {
+	core := minio.Core{Client: s.client}
+	id, err := core.NewMultipartUpload(ctx, s.bucket, key, minio.PutObjectOptions{})
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			ctx, cancel := context.WithTimeout(context.Background(), abortTimeout)
+			defer cancel()
+			_ = core.AbortMultipartUpload(ctx, s.bucket, key, id) // the bucket's lifecycle rule removes what is left
+		}
+	}()
+	var parts []minio.CompletePart
+	buf := make([]byte, partBytes)
+	source := &errorTracker{Reader: r}
+	for {
+		n, _ := io.ReadFull(source, buf)
+		if source.err != nil {
+			return source.err
+		}
+		if n == 0 {
+			break
+		}
+		sum := md5.Sum(buf[:n])
+		part, err := core.PutObjectPart(ctx, s.bucket, key, id, len(parts)+1, bytes.NewReader(buf[:n]), int64(n),
+			minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(sum[:]), DisableContentSha256: true})
+		if err != nil {
+			return err
+		}
+		parts = append(parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
+	}
+	_, err = core.CompleteMultipartUpload(ctx, s.bucket, key, id, parts, minio.PutObjectOptions{})
+	return err
+}
+
+// errorTracker remembers a read error other than io.EOF. io.ReadFull alone cannot tell a short last part from a
+// source that failed with io.ErrUnexpectedEOF.
+type errorTracker struct {
+	io.Reader
+	err error
+}
+
+func (t *errorTracker) Read(p []byte) (int, error) {
+	n, err := t.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		t.err = err
+	}
+	return n, err
 }
 
 // Open implements Store.
@@ -166,6 +222,9 @@ func (s *S3) Remove(ctx context.Context, name string) error {
 	return s.explain(ctx, s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
 }
 
+// regionAdvice is needed because the library silently assumes us-east-1 if it may not ask for the region.
+const regionAdvice = "set backup.s3_region, or allow s3:GetBucketLocation so that the region can be looked up"
+
 // explain adds to an answer of the service what to do about it.
 func (s *S3) explain(ctx context.Context, err error) error {
 	if err == nil {
@@ -178,8 +237,18 @@ func (s *S3) explain(ctx context.Context, err error) error {
 	switch r := minio.ToErrorResponse(err); {
 	case r.Code == "NoSuchBucket":
 		advice = ": create the bucket " + s.bucket
+	case r.Code == "RequestTimeTooSkewed":
+		advice = ": this machine's clock differs too much from the service's; check its time synchronization"
+	case r.Code == "AuthorizationHeaderMalformed", r.Code == "InvalidRegion", r.Code == "IllegalLocationConstraintException", r.StatusCode == http.StatusMovedPermanently:
+		advice = ": check backup.s3_region, which is " + s.region
+		if s.region == "" {
+			advice = ": " + regionAdvice
+		}
 	case r.Code == "AccessDenied", r.Code == "InvalidAccessKeyId", r.Code == "SignatureDoesNotMatch", r.StatusCode == http.StatusForbidden:
 		advice = ": check backup.s3_credentials and that user's permissions on the bucket " + s.bucket
+		if s.region == "" && r.Code != "InvalidAccessKeyId" {
+			advice += "; " + regionAdvice
+		}
 	}
 	return fmt.Errorf("%w%s", err, advice)
 }
