@@ -275,7 +275,7 @@ func (c *Client) dial(ctx context.Context, endpoint string) (*link, error) {
 			c.cluster = cluster
 		}
 		if c.cluster != cluster {
-			err = fmt.Errorf("%s belongs to another cluster (%s, not %s)", endpoint, cluster, c.cluster)
+			err = &otherClusterError{endpoint, cluster, c.cluster}
 		}
 		c.mu.Unlock()
 	}

@@ -22,6 +22,9 @@ var (
 	// ErrForgotten means that the write was applied, once, but its result is no
 	// longer known.
 	ErrForgotten = errors.New("applied, but its result is no longer stored")
+	// ErrOtherCluster means that an endpoint belongs to another cluster than the one this Client first talked to, as
+	// after a restore. Versions, sessions and watch positions of the old one may be void: make a new Client.
+	ErrOtherCluster = errors.New("another cluster answers")
 	// ErrClosed means that the Client was closed. It comes with ErrNotApplied or ErrUnknown.
 	ErrClosed = errors.New("client is closed")
 )
@@ -146,3 +149,12 @@ func (e *advertisedError) Error() string {
 }
 
 func (e *advertisedError) Unwrap() error { return e.err }
+
+// otherClusterError is ErrOtherCluster with its details.
+type otherClusterError struct{ endpoint, found, want string }
+
+func (e *otherClusterError) Error() string {
+	return fmt.Sprintf("%s belongs to another cluster (%s, not %s)", e.endpoint, e.found, e.want)
+}
+
+func (e *otherClusterError) Unwrap() error { return ErrOtherCluster }

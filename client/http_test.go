@@ -428,3 +428,45 @@ func (a *answered) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
+
+// A restore gives the cluster a new UUID, so the client refuses its nodes. A watch must not retry that forever.
+func TestWatchEndsWhenTheClusterIsReplaced(t *testing.T) {
+	old, restored := resptest.NewMemory(), resptest.NewMemory()
+	restored.SetStatus(func(s *node.Status) { s.Cluster = "restored" })
+	oldAddr, _ := apitest.Serve(t, old, feed.Config{}, nil)
+	newAddr, _ := apitest.Serve(t, restored, feed.Config{}, nil)
+	apply(old, setCommand("a", "x"))
+	var mu sync.Mutex
+	var conns []net.Conn
+	replaced := false
+	c := dial(t, client.Config{Endpoints: []string{oldAddr}, Timeout: 2 * time.Second, Dial: func(_ context.Context, addr string) (net.Conn, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if replaced && addr != oldAddr {
+			return nil, errors.New("connection refused") // HTTP is not up yet
+		} else if replaced {
+			addr = newAddr
+		}
+		nc, err := net.Dial("tcp", addr)
+		if err == nil {
+			conns = append(conns, nc)
+		}
+		return nc, err
+	}})
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	for _, err := range c.Watch(ctx, client.WatchOptions{From: 1}) {
+		if err != nil {
+			if !errors.Is(err, client.ErrOtherCluster) {
+				t.Errorf("the watch ended with: %v", err)
+			}
+			break
+		}
+		mu.Lock()
+		replaced = true
+		for _, nc := range conns {
+			nc.Close()
+		}
+		mu.Unlock()
+	}
+}

@@ -68,6 +68,7 @@ const watchSilence = 45 * time.Second
 // error, which comes with an empty change, nothing follows: that of the context, ErrClosed,
 // *CompactedError, or a *ReplyError of a node that refuses it. Each node keeps changes of
 // its own, fewer after a restart: *CompactedError comes once no node has them, of those that can be reached within Config.Timeout.
+// After a restore the watch ends with *CompactedError, or with ErrOtherCluster once the old cluster has been unreachable that long.
 //
 // To follow a set of keys, Scan it first, then watch from the index behind the one of the
 // scan, or begin to watch, scan, and take what comes twice as one.
@@ -82,7 +83,11 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Change, er
 		w := &watcher{c: c, o: o, yield: yield}
 		for tries := c.retry(); ; {
 			before := w.o.After
-			node, err := c.httpNode(ctx)
+			node, err := w.node(ctx)
+			if errors.Is(err, ErrOtherCluster) && ctx.Err() == nil {
+				yield(Change{}, fmt.Errorf("watch: the cluster was restored or replaced; read the keys again and start a new watch: %w", err))
+				return
+			}
 			more := true
 			if err == nil {
 				more, err = w.once(ctx, node)
@@ -126,6 +131,13 @@ type watcher struct {
 	unreachableSince time.Time // every attempt since then has failed to connect
 }
 
+// node returns the node to watch at. It looks for the cluster for Config.Timeout, whatever the deadline of ctx.
+func (w *watcher) node(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, w.c.cfg.Timeout)
+	defer cancel()
+	return w.c.httpNode(ctx)
+}
+
 // cannotBegin takes the error of an attempt, and reports whether a watch that never began should give up.
 func (w *watcher) cannotBegin(err error) bool {
 	if _, unreachable := errors.AsType[*advertisedError](err); w.began || !unreachable {
@@ -145,7 +157,9 @@ func (w *watcher) elsewhere(ctx context.Context, not string, farthest *Compacted
 	gone := map[string]bool{not: true}
 	until := time.Now().Add(w.c.cfg.Timeout)
 	for tries := w.c.retry(); ; {
-		nodes, err := w.c.httpNodes(ctx)
+		lookup, cancel := context.WithTimeout(ctx, w.c.cfg.Timeout)
+		nodes, err := w.c.httpNodes(lookup)
+		cancel()
 		open := err != nil
 		for _, node := range nodes {
 			if gone[node] {

@@ -162,7 +162,7 @@ func watch(ctx context.Context, c *client.Client, w io.Writer, output string, o 
 	n := 0
 	for ch, err := range c.Watch(ctx, o) {
 		var gone *client.CompactedError
-		if errors.As(err, &gone) {
+		if errors.As(err, &gone) || errors.Is(err, client.ErrOtherCluster) {
 			return place, exitWith(exitCondition, err)
 		} else if err != nil {
 			return place, err

@@ -19,6 +19,9 @@ func TestEventSourceComesBack(t *testing.T) {
 	m := newMemory(feed.Config{Subscribers: 1})
 	s.Attach(API{Backend: m, Feed: m.hub})
 	t.Cleanup(m.hub.Close)
+	for range 3 {
+		set(m, "a", "x")
+	}
 	open(t, base, "?prefix=a")
 	w = open(t, base, "?prefix=a&after=3.0", "Accept: text/event-stream")
 	if got := w.next(); got.event != "end" || got.data != `{"error":"too many subscribers to the feed of changes","code":"busy","after":"3.0"}` {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
 	"time"
@@ -103,7 +104,23 @@ func (x *exchange) place() (o feed.Options, f *failure) {
 	if err != nil {
 		return o, badRequest("%v", err)
 	}
-	return feed.Options{After: p}, nil
+	return feed.Options{After: p}, x.checkCursor(p)
+}
+
+// checkCursor refuses a cursor that lies beyond the log, and so comes from another cluster: the watch would stay silent
+// until the log gets there. A node that merely lags catches up during the read. Without a quorum the cursor is accepted.
+func (x *exchange) checkCursor(p feed.Place) *failure {
+	if p.Index <= x.Feed.Newest().Index {
+		return nil
+	}
+	_, index, f := x.run(node.Read, statemachine.Command{Op: statemachine.OpDBSize})
+	if f != nil || p.Index <= index {
+		return nil
+	}
+	return &failure{
+		status: http.StatusGone, code: "compacted", outcome: node.NotApplied, oldest: index + 1,
+		text: fmt.Sprintf("cursor %v is ahead of the log, which ends at %d: the cluster was restored or replaced; list the keys again and watch from there", p, index),
+	}
 }
 
 func feedFailure(err error) *failure {

@@ -176,6 +176,10 @@ func TestWatchRefuses(t *testing.T) {
 	if err := json.Unmarshal(w.Body.Bytes(), &doc); err != nil || w.Code != 410 || doc.Oldest == 0 || doc.Code != "compacted" {
 		t.Fatalf("from 1: %d %s", w.Code, w.Body)
 	}
+	// A cursor that this cluster never issued would hide all changes until the log reaches it.
+	for _, foreign := range []string{"GET /v1/watch?after=1000.0", "GET /v1/watch?from=1\nLast-Event-ID: 1000"} {
+		play(t, s, []step{{foreign, 410, `{"code":"compacted"*`, nil}})
+	}
 	for _, bad := range []string{"from=0", "from=x", "after=x", "from=1&after=2", "keys=perhaps", "prefix_base64=%"} {
 		play(t, s, []step{{"GET /v1/watch?" + bad, 400, `{"code":"bad_request"*`, nil}})
 	}
