@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -13,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/raftkv/internal/daemon"
 	"github.com/raftkv/raftkv/config"
 	"github.com/raftkv/raftkv/internal/exit"
+	"github.com/raftkv/raftkv/internal/sys"
 )
 
 func newServe() *cobra.Command {
@@ -88,7 +90,17 @@ func serve(ctx context.Context, file string, flags []config.Flag, stderr *os.Fil
 		os.Exit(int(code))
 	})
 
-	err = node(ctx, l.Config, log, func() { _ = lines.Flush(logFlushTime) }, control)
+	ended := make(chan error, 1)
+	// Runs the node. It is awaited below, unless it hangs during startup.
+	go func() { ended <- node(ctx, l.Config, log, func() { _ = lines.Flush(logFlushTime) }, control) }()
+	select {
+	case err = <-ended:
+	case <-ctx.Done():
+		if err = control.AwaitStop(ended); errors.Is(err, daemon.ErrStartupHangs) {
+			log.Warn(err.Error() + "; exiting")
+			err = nil
+		}
+	}
 	if err != nil {
 		code := exit.OfDaemon(err)
 		log.Error("ended: "+err.Error(), "code", int(code), "meaning", code.String())
@@ -119,7 +131,7 @@ func onSignals(signals <-chan os.Signal, log *slog.Logger, stop func(), exit fun
 // reload reads the configuration again, applies what can change while the node runs, and
 // names what waits for a restart. A faulty file changes nothing.
 func reload(file string, flags []config.Flag, log *slog.Logger, control *daemon.Control) {
-	l, err := loadConfig(file, flags)
+	l, err := sys.Await(daemon.FileTimeout, func() (*config.Loaded, error) { return loadConfig(file, flags) })
 	var changed, waiting []string
 	if err == nil {
 		changed, waiting, err = control.Apply(l.Config)

@@ -1,12 +1,15 @@
 package daemon
 
 import (
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftkv/raftkv/config"
 	"github.com/raftkv/raftkv/internal/password"
+	"github.com/raftkv/raftkv/internal/sys"
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/server/resp"
 )
@@ -48,11 +51,11 @@ func liveKeys() [][]string {
 // Apply takes over what can change while a node runs, and reads the password file anew. It returns the keys
 // that have changed by that, and those that differ and wait for a restart. After an error nothing was changed.
 func (c *Control) Apply(next config.Config) (changed, waiting []string, err error) {
-	secret, err := password.Read(next.Redis.PasswordFile)
+	secret, err := readPassword(next.Redis.PasswordFile)
 	if err != nil {
 		return nil, nil, fileFault("redis.password_file", err)
 	}
-	recovery, err := password.Read(next.Redis.RecoveryPasswordFile)
+	recovery, err := readPassword(next.Redis.RecoveryPasswordFile)
 	if err != nil {
 		return nil, nil, fileFault("redis.recovery_password_file", err)
 	}
@@ -86,6 +89,11 @@ func (c *Control) Apply(next config.Config) (changed, waiting []string, err erro
 		c.late(c.node)
 	}
 	return changed, waiting, nil
+}
+
+// readPassword is password.Read with a timeout: a reload that hangs would block all later ones.
+func readPassword(name string) (password.Password, error) {
+	return sys.Await(FileTimeout, func() (password.Password, error) { return password.Read(name) })
 }
 
 // follow takes over what the servers and the node do differently from now on.
@@ -124,6 +132,26 @@ func (c *Control) serves(d *daemon) {
 		c.late(d)
 	}
 }
+
+// AwaitStop returns the result of Run, which ended delivers, after a stop was requested. It returns ErrStartupHangs
+// if the node is still starting after service.stop_timeout: startup reads files that can hang, and exiting during it is safe.
+func (c *Control) AwaitStop(ended <-chan error) error {
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(c.inForce().Service.StopTimeout):
+	}
+	c.mu.Lock()
+	starting := c.node == nil
+	c.mu.Unlock()
+	if starting {
+		return ErrStartupHangs
+	}
+	return <-ended
+}
+
+// ErrStartupHangs is the result of a stop that did not wait for startup.
+var ErrStartupHangs = errors.New("startup did not end within service.stop_timeout")
 
 // inForce is the configuration that holds now. Keys that wait for a restart have the values of the start.
 func (c *Control) inForce() config.Config {

@@ -103,8 +103,21 @@ func (d *daemon) stop(ended <-chan error, end func()) error {
 	}
 	d.peers.Close()
 	err = errors.Join(d.explain(runErr), d.transport.Close(), d.store.Close(), drainErr, d.id.Close())
-	d.all.Wait() // each of them has been told to end, and none waits for anybody else
+	d.awaitBackground(ctx)
 	return err
+}
+
+// awaitBackground waits until ctx ends for the goroutines of serve, which have all been told to end. One may hang in
+// outside storage; the node's own data is closed by now.
+func (d *daemon) awaitBackground(ctx context.Context) {
+	done := make(chan struct{})
+	// Ends with the last of them, or with the process.
+	go func() { d.all.Wait(); close(done) }()
+	select {
+	case <-done:
+	case <-ctx.Done():
+		d.log.Warn("service.stop_timeout has passed; not waiting for background work such as the last upload of the log archive")
+	}
 }
 
 // serveHTTP opens the HTTP side early, so that probes can say what the start waits for.

@@ -109,7 +109,7 @@ func newBackupPlan(c config.Config) (backupPlan, error) {
 		}
 		p.store = s3
 	default:
-		p.store = backup.Dir{Path: c.Backup.To, Free: p.free}
+		p.store = &backup.Share{Store: backup.Dir{Path: c.Backup.To, Free: p.free}}
 	}
 	return p, nil
 }

@@ -33,12 +33,24 @@ type trial struct {
 // or later, is a warning.
 func Try(cfg config.Config, now time.Time) (config.Faults, []string) {
 	t := &trial{cfg: cfg, now: now}
-	t.files()
-	t.certificates()
+	t.bounded("the password, TLS, guard and credentials files were", func(t *trial) { t.files(); t.certificates() })
 	t.addresses()
-	t.data()
-	t.backups()
+	t.bounded("node.data_dir = "+cfg.Node.DataDir+" was", (*trial).data)
+	t.bounded("backup.to = "+cfg.Backup.To+" was", (*trial).backups)
 	return t.faults, t.warnings
+}
+
+// FileTimeout is how long a check or a reload waits for files, which may be on a network share that hangs.
+const FileTimeout = 5 * time.Second
+
+// bounded runs a check that accesses files. One that hangs becomes a warning, whose sentence begins with subject.
+func (t *trial) bounded(subject string, check func(*trial)) {
+	part := &trial{cfg: t.cfg, now: t.now}
+	if _, err := sys.Await(FileTimeout, func() (*trial, error) { check(part); return part, nil }); err != nil {
+		t.warn("%s not checked: %v", subject, err)
+		return
+	}
+	t.faults, t.warnings = append(t.faults, part.faults...), append(t.warnings, part.warnings...)
 }
 
 func (t *trial) fault(key, value, what, want string) {
