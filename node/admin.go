@@ -189,7 +189,7 @@ func (r *Replica) onStop(ev Stop) {
 	r.closing = true
 	r.isReady.Store(false)
 	r.tick = math.MaxUint64 // every deadline has come
-	r.tickets.expire(r.tick, func(o *op) { r.unknown(o, err) })
+	r.tickets.expire(r.tick, 0, func(o *op) { r.unknown(o, err) })
 	for _, f := range r.takeForwards(func(*forward) bool { return true }) {
 		r.abandonForward(f, err)
 	}

@@ -64,6 +64,8 @@ var (
 	ErrLostLink = errors.New("the connection to the leader was lost before it answered")
 	ErrEarlier  = errors.New("an earlier write of this connection was not applied")
 	ErrNoSpace  = errors.New("disk space is low on a majority of the nodes; free some (raftkv status says where)")
+	// ErrInternal means that evaluating the request panicked. It would do so again.
+	ErrInternal = errors.New("internal error, the request did nothing; see the log of the node")
 	// ErrFull ends a read only.
 	ErrFull = errors.New("the disk of this node is full, so it lacks the newest entries; ask another node")
 	// ErrInstalled ends a read only.

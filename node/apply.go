@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
-	"runtime/debug"
 	"slices"
 
 	"github.com/raftkv/raftkv/raft"
@@ -37,10 +37,11 @@ type Applier struct {
 	saver   Saver
 	open    func(raft.EntryID) (raft.SnapshotMeta, io.ReadCloser, error)
 	metrics *Metrics
+	log     *slog.Logger
 
 	applied raft.EntryID
 	config  raft.Configuration // at applied
-	at      raft.EntryID       // being applied, for the message of a panic
+	at      *raft.Entry        // being applied; nil between jobs
 
 	logTime raft.Time // of the current job
 	parked  parked
@@ -66,6 +67,9 @@ type Applier struct {
 	memory    Memory // may be nil
 	outBytes  int64  // of the results in outboxes
 	discarded bool   // the state was dropped for a restore that has not succeeded
+
+	damaged      error     // why the Machine must not be used any more
+	nextPanicLog raft.Time // see reportPanic
 }
 
 // arenaBytes is the size of an arena. One kept result keeps an arena.
@@ -79,7 +83,7 @@ var errThawed = errors.New("the frozen view was given up")
 func NewApplier(m Machine, start raft.SnapshotMeta, s Saver, metrics *Metrics,
 	open func(raft.EntryID) (raft.SnapshotMeta, io.ReadCloser, error)) *Applier {
 	return &Applier{
-		m: m, saver: s, open: open, metrics: metrics,
+		m: m, saver: s, open: open, metrics: metrics, log: slog.New(slog.DiscardHandler),
 		applied: start.Last, config: start.Config,
 		sets: make(map[uint64]*readSet),
 	}
@@ -87,6 +91,9 @@ func NewApplier(m Machine, start raft.SnapshotMeta, s Saver, metrics *Metrics,
 
 // Do works a job off and delivers the replies that it leads to.
 func (a *Applier) Do(j *Job) {
+	if j.damaged = a.damaged; j.damaged != nil {
+		return // the loop stops the node
+	}
 	a.logTime = j.logTime
 	if j.thaw {
 		a.thaw(errThawed)
@@ -132,6 +139,7 @@ func (a *Applier) Do(j *Job) {
 	j.clockOffset, j.dataBytes = clockOffsetOf(a.m), dataBytesOf(a.m)
 	if j.scripts != nil {
 		a.runScripts(j.scripts)
+		j.damaged = a.damaged
 	}
 }
 
@@ -139,7 +147,7 @@ func (a *Applier) apply(j *Job) {
 	if len(j.entries) == 0 {
 		return
 	}
-	defer a.named()
+	defer a.blameEntry()
 	next, servedBytes := 0, int64(0)
 	for i := range j.entries {
 		e := &j.entries[i]
@@ -149,7 +157,7 @@ func (a *Applier) apply(j *Job) {
 		if e.Term > a.applied.Term {
 			a.recall(j, e.Term)
 		}
-		a.at = e.EntryID
+		a.at = e
 		if i%prefetchCommands == 0 {
 			prefetch(a, j.entries[i:], func(e *raft.Entry) []byte { return e.Data })
 		}
@@ -183,18 +191,10 @@ func (a *Applier) apply(j *Job) {
 			a.deliver()
 		}
 	}
-	a.at = raft.EntryID{}
+	a.at = nil
 	assert(next == len(j.tickets), "%d of %d tickets met their entries", next, len(j.tickets))
 	a.metrics.Applied.Add(uint64(len(j.entries)))
 	a.metrics.Batches.Add(1)
-}
-
-// named gives a panic of the machine the entry that it died of: every node
-// that applies it will.
-func (a *Applier) named() {
-	if p := recover(); p != nil {
-		panic(fmt.Sprintf("apply entry %v: %v\n%s", a.at, p, debug.Stack()))
-	}
 }
 
 // result gives f room for what it appends: in the arena, or, where that does not do, apart
@@ -297,7 +297,7 @@ func (a *Applier) Freezing() bool { return a.frozen }
 // Step encodes about max bytes more of the frozen view, if the Saver has room,
 // and tells whether it did.
 func (a *Applier) Step(max int) bool {
-	if !a.frozen || !a.saver.Room() {
+	if !a.frozen || a.damaged != nil || !a.saver.Room() {
 		return false
 	}
 	part, last, err := a.m.Step(a.saver.Part(max), max)

@@ -74,7 +74,8 @@ type timedQuerier interface {
 	QueryAt(now raft.Time, cmd, dst []byte) []byte
 }
 
-func (a *Applier) query(cmd []byte) ([]byte, error) {
+func (a *Applier) query(cmd []byte) (_ []byte, err error) {
+	defer a.containRead(&err)
 	if a.discarded {
 		return nil, ErrNotReady
 	}

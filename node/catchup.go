@@ -7,8 +7,8 @@ import "github.com/raftkv/raftkv/raft"
 // It works in rounds (thesis 4.2.1). A round starts with the leader's commit index as its goal. A node that is
 // behind has caught up once it applies a whole round quickly. It stays caught up until it fetches a snapshot,
 // loses its leader for long, or needs more than a request timeout to receive a round. The gap between the two
-// limits keeps readiness from flapping under load. A slow applier alone does not end readiness: a long
-// transaction would take all nodes out of a load balancer at the same time.
+// limits keeps readiness from flapping under load. An applier that merely lags does not end readiness, because
+// all nodes would leave a load balancer at the same time; one that stalls does, see Replica.applyStall.
 type catchUp struct {
 	commit     raft.Index // in the leader's last message
 	validUntil uint64     // tick at which commit is too old to report a lag from

@@ -89,8 +89,8 @@ func TestSlowCatchUpNeedsAnotherRound(t *testing.T) {
 func TestReadinessDoesNotFlapWithASlowApplier(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	leader, h := c.elect(1), c.host(3)
-	h.hungApplier = true
 	for i := range 300 {
+		h.hungApplier = i%80 != 79 // each pause is shorter than a stall
 		leader.client().submit("w")
 		c.tick(1)
 		if !h.r.Ready() {

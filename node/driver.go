@@ -60,6 +60,7 @@ type Job struct {
 	dataBytes   uint64
 	restoreErr  error
 	freezeErr   error
+	damaged     error          // see Applier.damaged; the other fields are then not valid
 	level       uint32         // of the machine
 	verified    []report       // at the entries of verify; from is not set
 	results     []servedResult // of the tickets of other nodes' commands, in order

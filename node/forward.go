@@ -106,6 +106,8 @@ func errorOf(reason byte) error {
 		return ErrNotReady
 	case 11:
 		return ErrLevel
+	case 12:
+		return ErrInternal
 	}
 	return errOther
 }

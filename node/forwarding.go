@@ -48,6 +48,8 @@ type forward struct {
 	sentAt uint64     // tick
 	end    raft.Index // the leader promised that it has no entry after this one; 0 if it has not
 	gap    bool       // this node may have missed some of its entries, so a missing tag proves nothing
+
+	committed raft.Index // its last entry known to be committed, see Replica.findCommittedForwards
 }
 
 // ask is reads that wait for a read index from the leader.
@@ -281,7 +283,8 @@ func (r *Replica) onLost(ev Lost) {
 }
 
 func (r *Replica) expireForwards() {
-	for _, f := range r.takeForwards(func(f *forward) bool { return f.deadline <= r.tick }) {
+	r.findCommittedForwards()
+	for _, f := range r.takeForwards(r.overdue) {
 		r.abandonForward(f, ErrTimeout)
 	}
 	r.fwd.asks = slices.DeleteFunc(r.fwd.asks, func(a *ask) bool {

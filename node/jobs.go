@@ -66,6 +66,9 @@ func (r *Replica) handJob() {
 func (r *Replica) giveJob() {
 	j := r.job
 	j.logTime = r.clock.now
+	if r.jobs == 0 {
+		r.appliedAt = r.tick
+	}
 	r.jobs++
 	if n := len(r.spare); n > 0 {
 		r.job, r.spare = r.spare[n-1], r.spare[:n-1]
@@ -78,9 +81,14 @@ func (r *Replica) giveJob() {
 // onApplied takes a job back.
 func (r *Replica) onApplied(j *Job) {
 	r.jobs--
+	r.appliedAt = r.tick
 	assert(r.jobs >= 0, "a job came back that was not given")
 	if j.restoreErr != nil {
 		r.d.Fatal(j.restoreErr)
+		return
+	}
+	if j.damaged != nil {
+		r.onDamaged(j)
 		return
 	}
 	if j.last.Index < r.applied { // behind an if: the arguments would be allocated for each job

@@ -42,6 +42,7 @@ func Assemble(cfg Config, durable raft.Durable, m Machine, d Driver, s Saver, me
 	r.walls.offset = clockOffsetOf(m)
 	l := &Loop{in: newInbox(cfg.Inbox, metrics), replica: r, empty: &batch{}}
 	a := NewApplier(m, durable.Snapshot, s, metrics, open)
+	a.log = cfg.Logger
 	a.memory = cfg.Memory
 	a.onApplied = cfg.Applied
 	return l, a, nil

@@ -37,6 +37,7 @@ type Metrics struct {
 	Fetches        atomic.Uint64 // fetched from another node
 	FetchErrors    atomic.Uint64
 	Diverged       atomic.Uint64 // times that another node's state was found to be another one
+	Panics         atomic.Uint64 // reads and scripts that panicked
 	RoleChanges    atomic.Uint64
 	Ticks          atomic.Uint64
 

@@ -25,6 +25,7 @@ type Machine interface {
 	// It may keep the entry's data, which never changes, as the log does.
 	Apply(e raft.Entry, dst []byte) []byte
 	// Query evaluates a command that changes nothing and appends the result to dst.
+	// If it panics, the read fails with ErrInternal and the Machine stays in use.
 	Query(cmd, dst []byte) []byte
 	// Applied is the last entry applied or restored.
 	Applied() raft.EntryID
@@ -67,6 +68,11 @@ type Ran struct {
 	Entry []byte
 	// Result is the client's if there is no Entry, because the script changed nothing.
 	Result []byte
+	// Panic is set if the script panicked. Entry or Result then has its error reply.
+	Panic *Panic
+	// Damaged means that the script may have left the Machine changed. Nothing of its run is used: the
+	// script is refused with ErrInternal, and the node stops.
+	Damaged bool
 }
 
 // Snapshots keeps snapshot files. Save and Receive are called by one goroutine

@@ -14,6 +14,7 @@ func prefetch[T any](a *Applier, list []T, command func(*T) []byte) {
 	if !ok || len(list) < 2 || a.discarded {
 		return
 	}
+	defer a.containRead(new(error)) // it changes nothing, and the commands run without it
 	next := a.upcoming[:min(len(list), prefetchCommands)]
 	for i := range next {
 		next[i] = command(&list[i])

@@ -388,7 +388,7 @@ func retriable(err error) bool {
 
 // expire answers what has waited too long. It is called every lookTicks.
 func (r *Replica) expire() {
-	r.tickets.expire(r.tick, func(o *op) { r.unknown(o, ErrTimeout) })
+	r.tickets.expire(r.tick, r.core.Commit(), func(o *op) { r.unknown(o, ErrTimeout) })
 	r.expireForwards()
 	r.expireReads()
 	r.expireScripts()

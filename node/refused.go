@@ -4,9 +4,9 @@ import "errors"
 
 // Repeated reports whether clients of Redis repeat by themselves what was refused
 // with err, and with it the whole pipeline: see docs/decisions/0003-refused-pipelines.md.
-// Load and a full disk are not among those reasons.
+// Load, a full disk and a bug are not among those reasons.
 func Repeated(err error) bool {
-	return !isBusy(err) && !errors.Is(err, ErrNoSpace)
+	return !isBusy(err) && !errors.Is(err, ErrNoSpace) && !errors.Is(err, ErrInternal)
 }
 
 // noteRefused makes requests refuse that stand behind one that surely did nothing.

@@ -47,6 +47,7 @@ type Replica struct {
 	job         *Job // gathers until it is handed over
 	jobs        int  // at the applier
 	spare       []*Job
+	appliedAt   uint64     // tick at which the applier began its current job
 	handed      raft.Index // last entry in a job
 	handedTerm  raft.Term  // of that entry; 0 before the first one
 	applied     raft.Index
@@ -391,7 +392,7 @@ func (r *Replica) setReady() {
 	inTouch := r.core.Status().Ready
 	serves := !r.closing && r.applied >= r.bootAt && inTouch
 	r.wasReady = r.wasReady || serves
-	ready := r.trackCatchUp(inTouch) && serves
+	ready := r.trackCatchUp(inTouch) && serves && r.applyStall() == 0
 	r.statusOld = r.isReady.Swap(ready) != ready || r.statusOld
 }
 

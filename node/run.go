@@ -123,6 +123,9 @@ func (n *Node) Run(ctx context.Context) error {
 // panicked makes an error of a panic, so that the process ends with a line in
 // its log and an exit code of its own. Nothing goes on behind it.
 func panicked(what string, p any) error {
+	if e, ok := p.(*ApplyError); ok {
+		return fmt.Errorf("%s panicked: %w", what, e)
+	}
 	return fmt.Errorf("%s panicked: %v\n%s", what, p, debug.Stack())
 }
 

@@ -68,6 +68,8 @@ type scriptRun struct {
 	// Filled by the applier.
 	ran []Ran // may be fewer than requests
 	at  raft.Time
+	// culprit has damaged the state, see Ran.Damaged.
+	culprit *op
 }
 
 // scriptDone is the answer of a script that changed nothing.
@@ -166,7 +168,10 @@ func (r *Replica) runAgain(ops []*op) {
 
 // proposeScripts proposes what scripts did. Those that didn't run, or saw what will not happen, wait again.
 func (r *Replica) proposeScripts(run *scriptRun) {
-	last := run.base
+	last, ok := r.logExpiry(run)
+	if !ok {
+		return
+	}
 	var quiet []scriptDone
 	var refused error
 	n := 0 // proposed
@@ -198,8 +203,39 @@ func (r *Replica) proposeScripts(run *scriptRun) {
 	} else {
 		r.refuseRun(run, n, refused)
 	}
+	if refused != nil && last == run.base && r.sawExpiry(run) {
+		r.refuseQuiet(quiet, refused) // no entry carries their time
+		return
+	}
 	r.answerQuiet(quiet, run.base, last)
 }
+
+// logExpiry proposes a time entry for a run of read-only scripts that may have seen a key expired.
+// Reads judge expiry by the log alone, and would otherwise find that key again.
+// It returns the end of the log, or false if it has refused or requeued the scripts.
+func (r *Replica) logExpiry(run *scriptRun) (last raft.EntryID, ok bool) {
+	if !r.sawExpiry(run) || slices.ContainsFunc(run.ran, func(x Ran) bool { return x.Entry != nil }) {
+		return run.base, true
+	}
+	if !r.clock.readable() {
+		r.runAgain(run.ops)
+		return last, false
+	}
+	last, err := r.core.Propose(r.timeEntry.command, max(run.at, r.clock.now))
+	if err != nil {
+		if errors.Is(err, raft.ErrNoSpace) {
+			err = r.noSpace()
+		}
+		r.refuseScripts(run.ops, err)
+		return last, false
+	}
+	r.timeEntry.last = last.Index
+	r.metrics.TimeEntries.Add(1)
+	return last, true
+}
+
+// sawExpiry reports whether anything was due at the time of a run.
+func (r *Replica) sawExpiry(run *scriptRun) bool { return r.hasDeadline && r.deadline <= run.at }
 
 // refuseRun refuses the n-th script of a run, and lets those behind it run again. If the log is full, the
 // others that write are refused as well: trying them one by one would run all n of them n times.
@@ -417,10 +453,14 @@ func (a *Applier) runScripts(run *scriptRun) {
 	if run.void.Load() || a.applied != run.base {
 		return
 	}
+	unfinished := 0 // calls of Meanwhile
 	run.at, run.ran = run.with.Run(run.now, run.requests, func() bool {
+		unfinished++
 		if a.Meanwhile != nil {
 			a.Meanwhile()
 		}
+		unfinished--
 		return run.void.Load()
 	})
+	a.checkScripts(run, unfinished > 0)
 }

@@ -31,7 +31,7 @@ type Status struct {
 	SnapshotBytes uint64         `json:"snapshot_bytes"` // zero if it was there at start
 	SnapshotTime  int64          `json:"snapshot_time"`  // its time, in seconds since the Unix epoch; 0: there is none
 	Ready         bool           `json:"ready"`
-	NotReady      string         `json:"not_ready,omitempty"` // why; the daemon adds it
+	NotReady      string         `json:"not_ready,omitempty"` // why; the daemon adds most reasons
 	Fence         string         `json:"fence,omitempty"`
 	Refetch       bool           `json:"refetch,omitempty"`      // no usable snapshot here: waits for one of the leader's
 	Forgotten     int            `json:"forgotten,omitempty"`    // members that came back with less than they had acknowledged
@@ -61,6 +61,8 @@ type Status struct {
 	Priority int `json:"priority,omitempty"`
 	// Joining lists the nodes that are joining automatically. Only the leader knows them.
 	Joining []JoinStatus `json:"joining,omitempty"`
+	// ApplyStallSeconds is how long one read or entry has kept the state machine busy; 0 up to the request timeout.
+	ApplyStallSeconds float64 `json:"apply_stall_seconds,omitempty"`
 	// Saves is for INFO.
 	Saves SaveStatus `json:"-"`
 }
@@ -146,6 +148,9 @@ func (r *Replica) Status() Status {
 	s.ClockSkewSeconds, s.ClockOffsetSeconds = skew.Seconds(), r.walls.offset.Seconds()
 	if w := clockWarning(skew); w != "" {
 		s.Warnings = []string{w}
+	}
+	if s.ApplyStallSeconds = r.applyStall().Seconds(); s.ApplyStallSeconds > 0 {
+		s.NotReady = stallReason(&s)
 	}
 	if c.Leader != raft.None {
 		s.LeaderSeconds = float64(r.tick-r.ledSince) * r.cfg.Tick.Seconds()

@@ -95,12 +95,7 @@ func (r *Replica) claimTagged(entries []raft.Entry) {
 	local := len(r.job.tickets)
 	for i := range entries {
 		e := &entries[i]
-		tag, _ := r.cfg.Tags.Split(e.Data)
-		if e.Type != raft.EntryCommand || len(tag) < tagOriginBytes || [tagOriginBytes]byte(tag) != [tagOriginBytes]byte(r.fwd.tag[:]) {
-			continue
-		}
-		d := packetReader{b: tag[tagOriginBytes:]}
-		f, position := r.fwd.find(d.uvarint()), d.uvarint()
+		f, position := r.forwardOf(e)
 		switch {
 		case f == nil || position < uint64(f.settled):
 		case position > uint64(f.settled):
@@ -113,6 +108,16 @@ func (r *Replica) claimTagged(entries []raft.Entry) {
 	if local > 0 {
 		slices.SortFunc(r.job.tickets, func(a, b Ticket) int { return cmp.Compare(a.id.Index, b.id.Index) })
 	}
+}
+
+// forwardOf returns this node's open forward that an entry belongs to, or nil, and the position in it.
+func (r *Replica) forwardOf(e *raft.Entry) (f *forward, position uint64) {
+	tag, _ := r.cfg.Tags.Split(e.Data)
+	if e.Type != raft.EntryCommand || len(tag) < tagOriginBytes || [tagOriginBytes]byte(tag) != [tagOriginBytes]byte(r.fwd.tag[:]) {
+		return nil, 0
+	}
+	d := packetReader{b: tag[tagOriginBytes:]}
+	return r.fwd.find(d.uvarint()), d.uvarint()
 }
 
 // closeForwards ends the tagged forwards that can have no entry after the last one handed to the applier. Their

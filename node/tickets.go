@@ -113,10 +113,11 @@ func (t *tickets) jumped(last raft.EntryID, ended func(*op, verdict)) {
 	})
 }
 
-// expire answers those whose deadline has come. They keep their place.
-func (t *tickets) expire(tick uint64, ended func(*op)) {
+// expire answers those whose deadline has come. They keep their place. Tickets up to commit are
+// decided already, and wait for the applier however long it takes.
+func (t *tickets) expire(tick uint64, commit raft.Index, ended func(*op)) {
 	for i := range t.q.len() {
-		if k := t.q.at(i); !k.dead && k.op.deadline <= tick {
+		if k := t.q.at(i); !k.dead && k.op.deadline <= tick && k.id.Index > commit {
 			k.dead = true
 			ended(&k.op)
 			k.op = op{}

@@ -1,5 +1,7 @@
 package raft
 
+import "iter"
+
 // Status is a copy of what people ask about a core.
 type Status struct {
 	ID        NodeID
@@ -65,6 +67,17 @@ func (r *Raft) Leader() NodeID { return r.leader }
 
 // Commit is the highest index known to be committed.
 func (r *Raft) Commit() Index { return r.commit }
+
+// Backlog returns the committed entries that Output has not handed out yet. They must not be changed.
+func (r *Raft) Backlog() iter.Seq[*Entry] {
+	return func(yield func(*Entry) bool) {
+		for i := max(r.handed, r.log.base.Index) + 1; i <= min(r.commit, r.log.last().Index); i++ {
+			if !yield(r.log.at(i)) {
+				return
+			}
+		}
+	}
+}
 
 // Last is the last entry of the log.
 func (r *Raft) Last() EntryID { return r.log.last() }

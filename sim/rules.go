@@ -52,7 +52,7 @@ func newRules(w *world) *rules {
 		electionSafety, leaderAppendOnly, logMatching, leaderCompleteness, stateMachineSafety,
 		committedStays, promisesOnDisk, promisesBeforeDisk, acknowledgedIsDurable, ownTermByCounting, oneChangeAtATime,
 		readsNeverGoBack, sessionsOnce, logCoversAll, equalStates, refusedStaysRefused, timeNeverGoesBack, orderOfConnections, noDisruption,
-		everyChange, scriptsSeeAll, eachElementOnce, backupsHoldAll, ttlsLastInTrueTime, failoverIsInvisible,
+		everyChange, scriptsSeeAll, expiredStaysExpired, eachElementOnce, backupsHoldAll, ttlsLastInTrueTime, failoverIsInvisible,
 	} {
 		r.all = append(r.all, make(w))
 	}

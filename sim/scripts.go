@@ -83,23 +83,37 @@ func runScript(v *statemachine.View, c *statemachine.Command) []byte {
 	if name == scriptFail {
 		v.Fail("ERR " + scriptReply{n: n}.String())
 	}
-	return []byte(scriptReply{n, key, seen, now}.String())
+	reply := scriptReply{n: n, key: key, seen: seen, now: now}
+	for i := range leaseKeys {
+		if name == scriptLook && do(command(statemachine.OpGet, leaseKey(i))).Kind == statemachine.ResultNil {
+			reply.freeLeases += strconv.Itoa(i)
+		}
+	}
+	return []byte(reply.String())
 }
 
+// leaseKeys is how many keys scriptLease uses. At most 10: a reply has one digit for each.
+const leaseKeys = 5
+
+func leaseKey(i int) string { return fmt.Sprint("lease-", i) }
+
 // scriptReply is what a script tells.
-type scriptReply struct{ n, key, seen, now string }
+type scriptReply struct {
+	n, key, seen, now string
+	freeLeases        string // the leases that scriptLook found missing
+}
 
 func (s scriptReply) String() string {
-	return strings.Join([]string{"#" + s.n, s.key, s.seen, s.now}, "\x00")
+	return strings.Join([]string{"#" + s.n, s.key, s.seen, s.now, s.freeLeases}, "\x00")
 }
 
 // readReply is the inverse. ok is false for what no script said.
 func readReply(b []byte) (s scriptReply, ok bool) {
 	parts := strings.Split(strings.TrimPrefix(string(b), "ERR "), "\x00")
-	if len(parts) != 4 || !strings.HasPrefix(parts[0], "#") {
+	if len(parts) != 5 || !strings.HasPrefix(parts[0], "#") {
 		return s, false
 	}
-	return scriptReply{parts[0][1:], parts[1], parts[2], parts[3]}, true
+	return scriptReply{parts[0][1:], parts[1], parts[2], parts[3], parts[4]}, true
 }
 
 // script makes a request for a script.
@@ -122,7 +136,7 @@ func (c *client) script(o *op) statemachine.Command {
 		o.key = c.key("reg")
 		o.scripted("swap", func(x *linear.Op, s scriptReply) { x.Seen = s.seen })
 	case scriptLease:
-		o.key = fmt.Sprintf("lease-%d", w.rand.IntN(5))
+		o.key = leaseKey(w.rand.IntN(leaseKeys))
 	default:
 		o.key = c.key("reg")
 	}

@@ -14,7 +14,7 @@ var nodeMutants = []mutant{
 		{"	if was.Leader != s.Leader || was.Term != s.Term {\n		r.noteLeadershipEnded", "	if was.Leader != s.Leader || was.Term != s.Term {\n		for r.tickets.q.len() > 0 {\n			k := r.tickets.q.pop()\n			r.refuse(&k.op, ErrLostLead)\n		}\n		r.noteLeadershipEnded"},
 	}, []string{"node TestShutdownWaitsForAChange"}},
 	{"a write that ran out of time did nothing", "outcomes: a deadline is unknown", "node/pump.go", []edit{
-		{"	r.tickets.expire(r.tick, func(o *op) { r.unknown(o, ErrTimeout) })", "	r.tickets.expire(r.tick, func(o *op) { r.refuse(o, ErrTimeout) })"},
+		{"	r.tickets.expire(r.tick, r.core.Commit(), func(o *op) { r.unknown(o, ErrTimeout) })", "	r.tickets.expire(r.tick, r.core.Commit(), func(o *op) { r.refuse(o, ErrTimeout) })"},
 	}, []string{"node TestOutcomesAreTrue full"}},
 	{"a lost link says that nothing was done", "forwarding: silence after the first byte is unknown", "node/forwarding.go", []edit{
 		{"r.abandonForward(f, ErrLostLink)", "r.endForward(f, ErrLostLink)"},

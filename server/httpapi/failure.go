@@ -70,6 +70,9 @@ func outcomeFailure(r node.Reply, read bool) *failure {
 			text: err.Error() + "; the write may have taken effect or may yet do so",
 		}
 	}
+	if errors.Is(err, node.ErrInternal) {
+		return &failure{status: http.StatusInternalServerError, code: "internal", text: err.Error(), outcome: node.NotApplied}
+	}
 	for _, row := range []struct {
 		err    error
 		status int

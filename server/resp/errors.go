@@ -31,6 +31,7 @@ func notApplied() []outcome {
 		{"TRYAGAIN", node.ErrInstalled, "a snapshot was installed during the read; retry"},
 		{"TRYAGAIN", node.ErrShutdown, "the node is shutting down"},
 		{"ERR", node.ErrLevel, "a node of the cluster is too old for the command"},
+		{"ERR", node.ErrInternal, "a bug in the server; the log of the node has the details"},
 		{"TRYAGAIN", nil, "any other reason"},
 	}
 }
