@@ -98,6 +98,13 @@ groups:
           summary: "{{ $labels.job }} refuses writes with OOM"
           description: "Delete keys or add memory: see docs/memory.md."
 
+      - alert: RaftkvClientsRefused
+        expr: increase(raftkv_clients_refused_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses new clients"
+          description: "raftkv status says why. See Client limit in docs/operations.md."
+
       - alert: RaftkvStatesDiffer
         expr: raftkv_differing_members > 0
         labels: {severity: critical}

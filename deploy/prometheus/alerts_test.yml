@@ -148,6 +148,16 @@ tests:
         alertname: RaftkvOutOfMemory
         exp_alerts: [{exp_labels: {severity: critical, job: kv}, exp_annotations: {summary: "kv refuses writes with OOM", description: "Delete keys or add memory: see docs/memory.md."}}]
 
+  - name: a node reaches its client limit
+    interval: 1m
+    input_series:
+      - {series: 'raftkv_clients_refused_total{job="kv",instance="n1"}', values: 7x10 8+1x10}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: RaftkvClientsRefused}
+      - eval_time: 12m
+        alertname: RaftkvClientsRefused
+        exp_alerts: [{exp_labels: {severity: warning, job: kv, instance: n1}, exp_annotations: {summary: "n1 refuses new clients", description: "raftkv status says why. See Client limit in docs/operations.md."}}]
+
   - name: an old backup # apart from the other series, which take a minute to evaluate over 28 hours
     interval: 4m
     input_series:

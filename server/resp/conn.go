@@ -27,6 +27,8 @@ type conn struct {
 	rd  *wire.Reader
 	sub Submitter
 
+	overflow *overflow // nil unless it is above the client limit; the pointer does not change
+
 	sizes *Sizes      // what rd goes by
 	w     wire.Writer // of one reply that is made here; its Proto is the connection's
 
@@ -166,6 +168,9 @@ func (c *conn) serve() {
 	}
 	c.ring.end()
 	<-written
+	if graceful && c.overflow != nil && !c.overflow.told && !c.ended && !c.last {
+		sendMaxClients(c.nc)
+	}
 	if graceful && c.exports {
 		c.export()
 	}
@@ -201,6 +206,8 @@ func (c *conn) read() (graceful bool) {
 			return false
 		}
 		switch idle := time.Duration(c.srv.idle.Load()); {
+		case c.overflow != nil:
+			c.nc.SetReadDeadline(c.overflow.until)
 		case c.user == nil:
 			c.nc.SetReadDeadline(c.since.Add(c.srv.cfg.AuthTimeout))
 			c.bounded = true
@@ -288,6 +295,9 @@ func (c *conn) handle(args [][]byte) bool {
 		return false
 	}
 	cmd, text := c.srv.table.lookup(args)
+	if c.overflow != nil && !c.allowedInOverflow(cmd, args[0]) {
+		return true
+	}
 	if text != "" {
 		c.newest = c.srv.table.find(args[0])
 		c.rejected(args[0], text)

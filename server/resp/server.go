@@ -37,6 +37,8 @@ type Server struct {
 	slowlog slowlog
 	saving  atomic.Bool // BGSAVE
 	browser seldom      // telling of HTTP requests
+	crowded seldom      // logging refused clients
+	refusal atomic.Pointer[lastRefusal]
 	looks   looks
 	buffers buffers
 	backlog backlog
@@ -54,6 +56,7 @@ type Server struct {
 	mu       sync.Mutex
 	lns      map[net.Listener]struct{}
 	conns    map[*conn]struct{}
+	overflow []*conn // those of conns that are above the client limit, oldest first
 	stopped  bool
 	quit     chan struct{} // closed by Shutdown
 	quitOnce sync.Once
@@ -170,34 +173,45 @@ func (s *Server) Serve(ln net.Listener) error {
 	}
 }
 
-// take starts a connection, or refuses it.
+// take starts a connection. Above the client limit it is an overflow connection, or is refused.
 func (s *Server) take(nc net.Conn) {
 	s.mu.Lock()
-	full := len(s.conns) >= int(s.most.Load()) || s.cfg.MayConnect != nil && !s.cfg.MayConnect(len(s.conns))
-	if s.stopped || full {
+	if s.stopped {
 		s.mu.Unlock()
-		if full {
-			s.stats.refused.Add(1)
-			// A fresh socket has room for one line: this doesn't block.
-			nc.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
-			nc.Write([]byte("-ERR max number of clients reached\r\n"))
-		}
 		nc.Close()
 		return
 	}
+	open := len(s.conns) - len(s.overflow)
+	full := open >= int(s.most.Load()) || s.cfg.MayConnect != nil && !s.cfg.MayConnect(open)
 	s.lastID++
 	c := newConn(s, nc, s.lastID)
-	s.conns[c] = struct{}{}
-	s.all.Add(1)
+	var refused *conn
+	if full {
+		refused = s.admitOverflow(c)
+	}
+	if refused != c {
+		s.conns[c] = struct{}{}
+		s.all.Add(1)
+	}
 	s.mu.Unlock()
-	s.stats.accepted.Add(1)
+	if full {
+		s.noteRefusal(open)
+	} else {
+		s.stats.accepted.Add(1)
+	}
+	if refused != nil {
+		refused.closeOverflow()
+	}
+	if refused == c {
+		return
+	}
 	// Owns the reading half of the socket and, in the end, all of it. Stops when the
 	// client leaves, is cut off, or the server stops. Shutdown waits for it.
 	go func() {
 		defer s.all.Done()
 		c.serve()
 		s.mu.Lock()
-		delete(s.conns, c)
+		s.forget(c)
 		s.mu.Unlock()
 	}()
 }
@@ -242,7 +256,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 func (s *Server) Connections() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.conns)
+	return len(s.conns) - len(s.overflow)
 }
 
 // Times returns how long the requests took that went to the node. It may be read at any time.

@@ -203,6 +203,9 @@ func (d *daemon) nodeStatus() node.Status {
 	if w := d.warnings.Load(); w != nil {
 		s.Warnings = append(s.Warnings, *w...)
 	}
+	if d.running.Load() {
+		s.Warnings = append(s.Warnings, d.clients.Warnings()...)
+	}
 	memory := d.limit.memory()
 	s.DataBytes, s.DataLimitBytes = memory.Used, memory.Limit()
 	s.Warnings = append(s.Warnings, d.limit.warnings()...)
