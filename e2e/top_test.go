@@ -96,8 +96,9 @@ func cutLast(s, sep string) (before, after string, found bool) {
 // Who runs raftkv top sees the whole cluster, a leader that dies, and, after q or Ctrl-C, the terminal as it was.
 func TestTop(t *testing.T) {
 	bothTiers(t)
-	c := start(t, selftest.Options{YAML: fixedLeader})
+	c := start(t, selftest.Options{YAML: fixedLeader + patient + "memory: {maxmemory: 100MiB}\nbackup: {every: 1h, to: " + t.TempDir() + "}\n"})
 	dead := leader(t, c)
+	do(t, dead, "MSET", "a", "1", "b", "2")
 	at := "--endpoints=" + strings.Join(c.Endpoints(), ",")
 	term, cmd, tty := inTerminal(t, 140, 30, "top", at)
 	shows := func(what string, ok func(screen string) bool) {
@@ -110,6 +111,7 @@ func TestTop(t *testing.T) {
 		})
 	}
 	shows("the leader", func(s string) bool { return strings.HasPrefix(s, dead.Name+" leads") && strings.Contains(s, "CLIENTS") })
+	shows("the data", func(s string) bool { return strings.Contains(s, " of 100.0MiB (0%), 2 keys, newest backup ") })
 	term.resize(50, 30)
 	shows("a table that fits", func(s string) bool {
 		for line := range strings.Lines(s) {

@@ -51,6 +51,7 @@ type Memory struct {
 
 	Dataset, ScriptBytes int64 // the parts of Used that are keys and values, and cached scripts
 	Scripts, Libraries   int
+	Keys                 int // in all databases, including expired ones that are not deleted yet
 }
 
 func init() {
@@ -62,13 +63,14 @@ func init() {
 
 // Memory returns the size of the data and its limit at Applied.
 func (m *Machine) Memory() Memory {
-	s, dataset := m.st, int64(0)
+	s, dataset, keys := m.st, int64(0), 0
 	for _, ks := range s.Databases() {
 		dataset += ks.Footprint()
+		keys += ks.Keys().Len()
 	}
 	return Memory{
 		MemorySettings: s.memory, Used: s.used(), Evictable: s.candidates() > 0, Evicted: m.evicted, Refused: m.outOfMemory,
-		Dataset: dataset, ScriptBytes: int64(s.scriptBytes), Scripts: len(s.scripts), Libraries: len(s.libraries),
+		Dataset: dataset, ScriptBytes: int64(s.scriptBytes), Scripts: len(s.scripts), Libraries: len(s.libraries), Keys: keys,
 	}
 }
 

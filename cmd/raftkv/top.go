@@ -176,6 +176,11 @@ func (t *top) show(v *live.View, screen bool) error {
 			return err
 		}
 	}
+	if v.Data != nil {
+		if _, err := fmt.Fprintln(t.out, at, dataText(v.Data)); err != nil {
+			return err
+		}
+	}
 	for _, a := range v.Advice {
 		if _, err := fmt.Fprintf(t.out, "%s %s: %s\n", at, a.Level, adviceText(a)); err != nil {
 			return err
@@ -266,7 +271,11 @@ func topScreen(v *live.View, width int) []string {
 	if leader != nil {
 		first = fmt.Sprintf("%s leads, for %v", leader.Name, (time.Duration(leader.LeaderSeconds) * time.Second))
 	}
-	lines := []string{fmt.Sprintf("%s   %.0f writes/s   %.0f reads/s", first, writes, reads), ""}
+	lines := []string{fmt.Sprintf("%s   %.0f writes/s   %.0f reads/s", first, writes, reads)}
+	if v.Data != nil {
+		lines = append(lines, strings.Split(strings.TrimRight(wrap(dataText(v.Data), width), "\n"), "\n")...)
+	}
+	lines = append(lines, "")
 	table := append([][]string{topHead}, topRows(v)...)
 	wide := make([]int, len(topHead))
 	for _, r := range table {
@@ -309,6 +318,21 @@ func topScreen(v *live.View, width int) []string {
 		lines = append(lines, strings.Split(strings.TrimRight(wrap(adviceText(a), width), "\n"), "\n")...)
 	}
 	return append(lines, "", cut(fmt.Sprintf("as %s sees it; q quits", v.From), width))
+}
+
+// dataText is one line about the data, its backups and the cluster version.
+func dataText(d *live.Data) string {
+	size := bytesText(d.Bytes)
+	if d.LimitBytes > 0 {
+		size += fmt.Sprintf(" of %s (%d%%)", bytesText(d.LimitBytes), 100*d.Bytes/d.LimitBytes)
+	}
+	backup := "no scheduled backups"
+	if b := d.Backups; b.Taken != 0 {
+		backup = fmt.Sprintf("newest backup %v old", time.Duration(b.AgeSeconds)*time.Second)
+	} else if b.EverySeconds > 0 {
+		backup = "no backup yet"
+	}
+	return fmt.Sprintf("data %s, %s, %s, cluster version %d", size, plural(d.Keys, "key"), backup, d.Level)
 }
 
 // adviceText is what is wrong, with the command that helps.

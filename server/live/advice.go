@@ -2,6 +2,7 @@ package live
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -37,7 +38,6 @@ func advise(nodes []Node) (all []Advice) {
 	var slowest float64
 	leader := false
 	var commit uint64
-	versions := map[string]bool{}
 	for _, n := range nodes {
 		silent := n.Silent > 0
 		if !n.Learner {
@@ -49,7 +49,6 @@ func advise(nodes []Node) (all []Advice) {
 		leader = leader || !silent && n.Role == "leader"
 		if !silent && n.Known {
 			commit = max(commit, n.Commit)
-			versions[n.Version] = true
 		}
 	}
 	few := TooFew(voters, len(down))
@@ -114,12 +113,45 @@ func advise(nodes []Node) (all []Advice) {
 	if voters > 1 && voters%2 == 0 {
 		add(hint, "", here, "raftkv member add NAME ADDRESS:6480", "%d voters tolerate no more failures than %d would: add one.", voters, voters-1)
 	}
-	if len(versions) > 1 {
-		add(hint, "", here, "raftkv status", "The nodes run different versions. New features are enabled once all are upgraded.")
+	if text := upgrade(nodes); text != "" {
+		add(hint, "", here, "raftkv status", "%s", text)
 	}
 	order := []string{bad, warning, hint}
 	slices.SortStableFunc(all, func(a, b Advice) int { return slices.Index(order, a.Level) - slices.Index(order, b.Level) })
 	return all
+}
+
+// upgrade describes a rolling upgrade that has not reached all nodes; empty: there is none.
+func upgrade(nodes []Node) string {
+	names := map[string][]string{} // by version
+	var unknown []string
+	var level, supported uint32
+	for _, n := range nodes {
+		if n.Silent > 0 || !n.Known {
+			unknown = append(unknown, n.Name)
+			continue
+		}
+		version := strings.TrimPrefix(n.Version, "raftkv ")
+		names[version] = append(names[version], n.Name)
+		if n.Data != nil {
+			level, supported = max(level, n.Data.Level), max(supported, n.Data.MaxLevel)
+		}
+	}
+	held := "New features are enabled once all are upgraded."
+	if level < supported {
+		held = fmt.Sprintf("The cluster version stays at %d, and rises to %d once all are upgraded.", level, supported)
+	}
+	switch {
+	case len(names) > 1:
+		var groups []string
+		for _, version := range slices.Sorted(maps.Keys(names)) {
+			groups = append(groups, List(names[version])+": "+version)
+		}
+		return fmt.Sprintf("An upgrade is unfinished: the nodes run different versions. %s. %s", strings.Join(groups, "; "), held)
+	case level < supported && len(unknown) > 0:
+		return fmt.Sprintf("An upgrade is unfinished: the version of %s is unknown. %s", List(unknown), held)
+	}
+	return ""
 }
 
 // TooFew says that the voters that answer are too few to lead, if they are.

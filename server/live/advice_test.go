@@ -39,7 +39,9 @@ func TestAdvice(t *testing.T) {
 		{"fenced for a while", cluster(3, func(n []Node) { n[1].Fence = "one write may be forgotten" }), []string{"warning until it has caught up"}},
 		{"states differ", cluster(3, func(n []Node) { n[1].Differ = true }), []string{"bad state differs"}},
 		{"what a node says of itself", cluster(3, func(n []Node) { n[1].Warnings = []string{"tls.cert ends soon: renew it"} }), []string{"warning n2: tls.cert ends soon: renew it."}},
-		{"an upgrade", cluster(3, func(n []Node) { n[1].Version = "2" }), []string{"hint different versions"}},
+		{"an upgrade", cluster(3, func(n []Node) { n[1].Version = "2" }), []string{"hint different versions. n1 and n3: 1; n2: 2. New features"}},
+		{"an upgrade to a new cluster version", cluster(3, func(n []Node) { n[1].Version, n[1].Data = "2", &Data{Level: 5, MaxLevel: 6} }), []string{"hint stays at 5, and rises to 6"}},
+		{"an upgrade waits for a node that is down", cluster(3, func(n []Node) { n[0].Data, n[2].Silent = &Data{Level: 5, MaxLevel: 6}, 3 }), []string{"bad n3 doesn't answer", "hint the version of n3 is unknown"}},
 		{"an older program", cluster(3, func(n []Node) { n[1].Known = false }), []string{"hint n2 reports no status"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -54,5 +56,19 @@ func TestAdvice(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestDataComesFromTheFreshestNodes(t *testing.T) {
+	node := func(applied uint64, keys int, taken int64) Node {
+		return Node{Own: Own{Applied: applied, Data: &Data{Keys: keys, Backups: Backups{EverySeconds: 60, Taken: taken}}}}
+	}
+	silent := node(9, 9, 900)
+	silent.Silent = 3
+	if got := dataOf([]Node{node(1, 1, 200), node(2, 2, 100), silent, {}}); got == nil || got.Keys != 2 || got.Backups.Taken != 200 {
+		t.Errorf("%+v, want 2 keys and the backup of 200", got)
+	}
+	if got := dataOf([]Node{silent, {}}); got != nil {
+		t.Errorf("%+v without a node that reports it", got)
 	}
 }

@@ -43,6 +43,8 @@ type Sample struct {
 
 	Clients                           int
 	DiskFree, MemoryUsed, MemoryLimit uint64 // bytes; 0: not known
+	Keys                              int
+	Backups                           Backups
 }
 
 // Live shows the cluster. Its methods may be called from any goroutine.
@@ -250,6 +252,7 @@ func (l *Live) look() bool {
 	}
 	slices.SortFunc(v.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	v.Advice = append(v.Advice, advise(v.Nodes)...)
+	v.Data = dataOf(v.Nodes)
 	l.view, l.encoded = v, encode(v)
 	close(l.changed)
 	l.changed = make(chan struct{})
@@ -331,6 +334,7 @@ func (l *Live) own(st node.Status) Own {
 	}
 	s := samples[len(samples)-1]
 	o.Clients, o.DiskFree, o.MemoryUsed, o.MemoryLimit = s.Clients, s.DiskFree, s.MemoryUsed, s.MemoryLimit
+	o.Data = &Data{Bytes: st.DataBytes, LimitBytes: st.DataLimitBytes, Keys: s.Keys, Level: st.Level, MaxLevel: st.MaxLevel, Backups: s.Backups}
 	was := samples[max(0, len(samples)-1-window)]
 	o.Disk, o.Quorum = latency(s.Disk.Minus(samples[0].Disk)), latency(s.Quorum.Minus(was.Quorum)) // a disk has its moments
 	o.Read, o.Write = latency(s.Read.Minus(was.Read)), latency(s.Write.Minus(was.Write))

@@ -8,6 +8,50 @@ type View struct {
 	Nodes    []Node    `json:"nodes"` // the members, by name
 	Messages []Message `json:"messages"`
 	Advice   []Advice  `json:"advice"` // the most urgent first
+	// Data comes from the most up-to-date node that answers; nil if none reports it.
+	Data *Data `json:"data,omitempty"`
+}
+
+// Data describes the replicated state as one node has it.
+type Data struct {
+	Bytes      int64   `json:"bytes"`       // accounted size
+	LimitBytes int64   `json:"limit_bytes"` // 0: not set yet
+	Keys       int     `json:"keys"`        // in all databases
+	Level      uint32  `json:"level"`       // cluster version in force
+	MaxLevel   uint32  `json:"max_level"`   // that the node's binary supports
+	Backups    Backups `json:"backups"`
+}
+
+// Backups describes the scheduled backups of the cluster.
+type Backups struct {
+	EverySeconds float64 `json:"every_seconds"` // 0: none are scheduled
+	Taken        int64   `json:"taken"`         // of the newest, in seconds since the Unix epoch; 0: there is none
+	AgeSeconds   int64   `json:"age_seconds"`   // of the newest, by the node's clock
+}
+
+// dataOf picks View.Data.
+func dataOf(nodes []Node) *Data {
+	var best *Node
+	var backups Backups
+	for i := range nodes {
+		n := &nodes[i]
+		if n.Silent > 0 || n.Data == nil {
+			continue
+		}
+		if best == nil || n.Applied > best.Applied {
+			best = n
+		}
+		// The others learn of a new backup up to a minute after the node that made it.
+		if b := n.Data.Backups; b.EverySeconds > 0 && b.Taken >= backups.Taken {
+			backups = b
+		}
+	}
+	if best == nil {
+		return nil
+	}
+	data := *best.Data
+	data.Backups = backups
+	return &data
 }
 
 // Node is one member.
@@ -60,6 +104,7 @@ type Own struct {
 	DiskFree    uint64 `json:"disk_free"`
 	MemoryUsed  uint64 `json:"memory_used"`
 	MemoryLimit uint64 `json:"memory_limit"`
+	Data        *Data  `json:"data,omitempty"` // nil from an older version
 
 	// Trend has the reads and writes a second of the last minute, the newest last. It is
 	// told when somebody begins to look, who then goes on by himself.

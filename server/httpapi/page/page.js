@@ -254,6 +254,7 @@ function tellFigures(v, leader) {
   const sum = (key) => live.reduce((s, n) => s + n[key], 0);
   if (now === second) return; // once a second: numbers that flicker can't be read
   second = now;
+  tellData(v.data, live);
   for (const key of ['reads', 'writes']) {
     trend[key].push(sum(key));
     trend[key] = trend[key].slice(-60);
@@ -266,6 +267,23 @@ function tellFigures(v, leader) {
     $(`${key}-half`).textContent = busy?.[key].p50 ? millis(busy[key].p50) : '–';
     $(`${key}-most`).textContent = busy?.[key].p99 ? millis(busy[key].p99) : '–';
   }
+}
+
+function tellData(data, nodes) {
+  if (!data) return;
+  const { backups } = data;
+  const set = (id, text) => { if ($(id).textContent !== text) $(id).textContent = text; };
+  set('data', bytes(data.bytes));
+  set('data-limit', data.limit_bytes ? `${Math.floor(100 * data.bytes / data.limit_bytes)}% of the limit of ${bytes(data.limit_bytes)}` : 'no limit yet');
+  set('key-count', number(data.keys));
+  const age = backups.age_seconds;
+  const [unit, seconds] = [['d', 86400], ['h', 3600], ['min', 60]].find(([, s]) => age >= 2 * s) ?? ['s', 1];
+  set('backup', backups.taken ? `${Math.floor(age / seconds)} ${unit} ago` : 'None');
+  set('backup-every', backups.every_seconds ? `interval: ${span(backups.every_seconds)}` : 'backup.every is not set');
+  const supported = Math.max(...nodes.map((n) => n.data?.max_level ?? 0));
+  const mixed = new Set(nodes.map((n) => n.version)).size > 1;
+  set('level', String(data.level));
+  set('upgrade', supported > data.level ? `upgrade to ${supported} is unfinished` : mixed ? 'nodes run different releases' : 'no upgrade in progress');
 }
 
 function draw(svg, values) {

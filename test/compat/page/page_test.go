@@ -90,7 +90,7 @@ const paleText = `(() => {
 // node dies that the page came from, it goes on with another one.
 func TestPageShowsAnElection(t *testing.T) {
 	b := browse(t)
-	c := start(t, "")
+	c := start(t, "memory: {maxmemory: 100MiB}\nbackup: {every: 1h, to: "+t.TempDir()+"}\n")
 	c.write(t)
 	leader, follower, err := c.Leader(t.Context())
 	if err != nil {
@@ -106,6 +106,11 @@ func TestPageShowsAnElection(t *testing.T) {
 	was := eval[float64](b, last)
 	b.until("the log grows", fmt.Sprintf("%s > %v", last, was+10))
 	b.until("rates and latencies are told", "Number(document.getElementById('writes').textContent) > 0 && Number(document.getElementById('write-most').textContent) > 0")
+	for id, want := range map[string]string{
+		"data": `^[\d.]+ \w+$`, "data-limit": `^0% of the limit of 100 MiB$`, "key-count": `^[1-9]\d*$`, "backup": `^\d+ s ago$`, "upgrade": `^no upgrade`,
+	} {
+		b.until(id+" is shown", fmt.Sprintf("/%s/.test(document.getElementById(%q).textContent)", want, id))
+	}
 
 	for _, scheme := range []string{"light", "dark"} {
 		b.media("prefers-color-scheme", scheme)

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"runtime/metrics"
+	"time"
 
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/server/live"
@@ -43,6 +44,7 @@ func (d *daemon) sample() live.Sample {
 	return live.Sample{
 		Disk: m.WriteTime.Counts(), Quorum: m.CommitTime.Counts(), Read: read, Write: write,
 		Clients: d.clients.Connections(), DiskFree: free, MemoryUsed: usedMemory(), MemoryLimit: d.usableMemory(),
+		Keys: d.limit.memory().Keys, Backups: d.backups.summary(time.Now()),
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/internal/exit"
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/raft"
+	"github.com/raftkv/raftkv/server/live"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -442,6 +443,17 @@ func (s *schedule) warnings(now time.Time) []string {
 		lines = append(lines, "old backups are not being removed: "+s.pruneErr.Error())
 	}
 	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
+}
+
+// summary describes the backups for the web UI and raftkv top.
+func (s *schedule) summary(now time.Time) live.Backups {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := live.Backups{EverySeconds: s.plan.Every.Seconds(), Taken: s.newest.Taken}
+	if b.Taken != 0 {
+		b.AgeSeconds = max(0, now.Unix()-b.Taken)
+	}
+	return b
 }
 
 // warning says that there is no fresh backup; empty: there is one.
