@@ -54,6 +54,9 @@ func decide(cfg Config, rec Record, answers []answer, cluster uuid.UUID) verdict
 		return verdict{wait: "looking for a member of the cluster to join: " + cmp.Or(describe(answers), "the listed nodes have none yet")}
 	}
 	if v := compare(cfg, answers); v.err != nil {
+		if missing := describe(answers); cfg.AutoJoin && missing != "" {
+			return verdict{wait: missing} // they may have a cluster, and then the empty nodes need not agree
+		}
 		return v
 	}
 	if !cfg.founder() {
@@ -89,6 +92,9 @@ func meet(cfg Config, rec Record, answers []answer) (v verdict, met bool) {
 	}
 	if member {
 		return verdict{birth: b, joined: true}, true
+	}
+	if cfg.AutoJoin {
+		return verdict{wait: awaitAdmission(rec, b, answers)}, true
 	}
 	var names []string
 	known := cfg.Join

@@ -15,7 +15,8 @@
 // Promised, whatever stops or fails in between: a directory holds at most one
 // Birth, ever, and only one that names its UUID with its name, or one that a
 // member of that cluster sent to exactly this UUID. A node that lost its disk has
-// a new UUID, so the old Birth doesn't fit it: it waits to be added.
+// a new UUID, so the old Birth doesn't fit it: it waits to be added, by an operator or,
+// with AutoJoin, by the leader (autojoin.go).
 //
 // Nothing here knows of terms, logs or sockets: messages are bytes, and an
 // Exchanger carries them. Not defended against: peers that lie (that is mutual

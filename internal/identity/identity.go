@@ -29,10 +29,11 @@ var (
 
 // Config says who this node is meant to be.
 type Config struct {
-	Self   Place   // name, and the addresses that others use
-	Voters []Place // the first members, the same ordered list on all of them; with Join: members to ask
-	Join   bool    // be added to a running cluster; never found one
-	Origin *Origin // a backup that waits here to begin a new cluster; nil: there is none
+	Self     Place   // name, and the addresses that others use
+	Voters   []Place // the first members, the same ordered list on all of them; with Join: members to ask
+	Join     bool    // be added to a running cluster; never found one
+	AutoJoin bool    // if there is a cluster, ask its leader to add this node
+	Origin   *Origin // a backup that waits here to begin a new cluster; nil: there is none
 
 	Capacity int64      // bytes of data that this node can hold, for the member that adds it
 	MinIndex raft.Index // with Origin: the lowest Birth.Base that the operator accepts
@@ -103,13 +104,14 @@ type Identity struct {
 	store store
 	lock  *os.File
 
-	mu      sync.Mutex
-	rec     Record
-	failed  error     // a write failed: what the disk holds is not known
-	first   uuid.UUID // who answered last at the first voter's address
-	seen    uuid.UUID // cluster of the members that were asked
-	members func() raft.Configuration
-	born    chan struct{} // closed once rec.Birth is set
+	mu        sync.Mutex
+	rec       Record
+	failed    error     // a write failed: what the disk holds is not known
+	first     uuid.UUID // who answered last at the first voter's address
+	seen      uuid.UUID // cluster of the members that were asked
+	members   func() raft.Configuration
+	admission func(name string) Admission
+	born      chan struct{} // closed once rec.Birth is set
 }
 
 // Open takes the data directory, which must be there, and reads its identity or

@@ -52,6 +52,10 @@ type reply struct {
 
 	Capacity int64      `json:"capacity,omitempty"`  // see Config
 	MinIndex raft.Index `json:"min_index,omitempty"` // with Origin: see Config
+
+	Wants  uuid.UUID `json:"wants,omitzero"`   // the cluster that it asks to join automatically
+	Voters []string  `json:"voters,omitempty"` // the names of the voters in its configuration, if the asker is no member
+	Admission
 }
 
 // versionWith returns the version of a record or message. A binary that would ignore an Origin or a Base must
@@ -142,6 +146,17 @@ func (id *Identity) describe(q request) (reply, error) {
 		c := id.members()
 		_, r.Member = c.Find(NodeIDOf(q.Node))
 		r.Taken = !r.Member && slices.ContainsFunc(c.Members, func(m raft.Member) bool { return m.Name == q.Name })
+		for _, m := range c.Members {
+			if !r.Member && !m.Learner {
+				r.Voters = append(r.Voters, m.Name)
+			}
+		}
+	}
+	if id.admission != nil && !r.Member {
+		r.Admission = id.admission(q.Name)
+	}
+	if id.cfg.AutoJoin && r.Birth == nil && r.Origin == nil {
+		r.Wants = id.seen
 	}
 	return r, nil
 }
@@ -173,6 +188,8 @@ type Info struct {
 	Cluster uuid.UUID // zero if Empty
 
 	Capacity int64 // see Config; 0 from an older binary
+	// WantsToJoin means that it is empty, has AutoJoin, and has found the asker's cluster at the addresses that it lists.
+	WantsToJoin bool
 }
 
 // Ask asks the node at a peer address who it is: for adding it to the cluster. id is the asker's.
@@ -186,6 +203,7 @@ func Ask(ctx context.Context, exchange Exchanger, id *Identity, addr string) (In
 	if r.Birth != nil {
 		info.Cluster = r.Birth.Cluster
 	}
+	info.WantsToJoin = rec.Birth != nil && r.Wants == rec.Birth.Cluster
 	return info, nil
 }
 
