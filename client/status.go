@@ -45,6 +45,17 @@ type NodeStatus struct {
 	UptimeSeconds float64  `json:"uptime_seconds"`
 	// ClockSkewSeconds is how far the node's system clock is ahead of the cluster; negative if it is behind.
 	ClockSkewSeconds float64 `json:"clock_skew_seconds,omitempty"`
+	// Priority is the node's node.priority.
+	Priority int `json:"priority,omitempty"`
+	// Joining lists the nodes that are joining automatically. Only the leader knows them.
+	Joining []JoinStatus `json:"joining,omitempty"`
+}
+
+// JoinStatus is the leader's account of a node that is joining automatically.
+type JoinStatus struct {
+	Name    string `json:"name"`
+	Step    string `json:"step"`              // what happens now, or what the leader waits for
+	Blocked bool   `json:"blocked,omitempty"` // an operator should look into it
 }
 
 // Member is one node of the cluster, as the node that was asked knows it.
@@ -57,6 +68,9 @@ type Member struct {
 	Learner bool   `json:"learner"`
 	Match   uint64 `json:"match"`  // highest index on its disk; only the leader knows
 	Active  bool   `json:"active"` // answers; only the leader knows
+
+	Fetched          uint64  `json:"fetched,omitempty"`            // bytes of the snapshot that it is fetching; only the leader knows
+	RoundTripSeconds float64 `json:"round_trip_seconds,omitempty"` // from the node that was asked; 0 if unknown
 }
 
 // Status asks every node: the endpoints and the members that these name. A node
@@ -92,15 +106,20 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 			strangers = append(strangers, r)
 		}
 	}
+	var missing []Member
 	var more []string
 	for _, m := range best.Members {
 		if !have(m) && m.Client != "" {
-			more = append(more, m.Client)
+			missing, more = append(missing, m), append(more, m.Client)
 		}
 	}
-	for _, r := range c.askAll(ctx, more) {
-		if j := slices.IndexFunc(best.Members, func(m Member) bool { return m.Client == r.Endpoint }); j >= 0 && r.Error != "" {
-			r.Name, r.ID = best.Members[j].Name, best.Members[j].ID
+	for j, r := range c.askAll(ctx, more) {
+		m := missing[j]
+		if r.Error == "" && r.Name == m.Name && r.Cluster == cluster && r.ID != m.ID {
+			r = NodeStatus{Endpoint: r.Endpoint, Error: "another node with this name answers at its address: " + r.ID}
+		}
+		if r.Error != "" {
+			r.Name, r.ID = m.Name, m.ID
 		}
 		out = append(out, r)
 	}

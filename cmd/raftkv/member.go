@@ -17,23 +17,19 @@ func newMember() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "member",
 		Short: "List, add, promote and remove nodes",
-		Long: "A dead node is replaced in this order:\n" +
-			"  1. raftkv member remove OLD          the others must still have a quorum\n" +
+		Long: "With cluster.auto_join, a listed node with an empty data directory joins without these commands.\n" +
+			"Otherwise a dead node is replaced in this order:\n" +
+			"  1. raftkv member remove OLD                    the others must still have a quorum\n" +
 			"  2. start the new node with cluster.join: true and an empty data directory\n" +
-			"  3. raftkv member add NEW host:port   its peer address; it joins as a learner, which doesn't vote\n" +
-			"  4. raftkv member promote NEW         once it has caught up (raftkv status: LAG)\n" +
+			"  3. raftkv member add NEW host:port --promote   its peer address; it votes once it has caught up\n" +
 			"An unsafe step is refused with exit 6; --dry-run only runs the checks.",
 	}
-	cmd.AddCommand(newMemberList(),
-		newChange("add NAME PEER", "Add an empty node as a learner; PEER is its peer address", 2,
-			func(ctx context.Context, c *client.Client, args []string, dry bool) (string, error) {
-				return c.AddMember(ctx, args[0], args[1], dry)
-			}),
-		newChange("promote NAME", "Promote a caught-up learner to voter", 1,
+	cmd.AddCommand(newMemberList(), newMemberAdd(),
+		newChange(new(clientFlags), "promote NAME", "Promote a caught-up learner to voter", 1,
 			func(ctx context.Context, c *client.Client, args []string, dry bool) (string, error) {
 				return c.PromoteMember(ctx, args[0], dry)
 			}),
-		newChange("remove NAME", "Remove a node permanently; its data directory cannot be reused", 1,
+		newChange(new(clientFlags), "remove NAME", "Remove a node permanently; its data directory cannot be reused", 1,
 			func(ctx context.Context, c *client.Client, args []string, dry bool) (string, error) {
 				return c.RemoveMember(ctx, args[0], dry)
 			}))
@@ -74,8 +70,7 @@ func showMembers(ctx context.Context, c *client.Client, w io.Writer, output stri
 	return printRows(w, output == outPlain, []string{"NAME", "KIND", "ID", "PEER", "CLIENT", "HTTP"}, rows)
 }
 
-func newChange(use, short string, args int, do func(context.Context, *client.Client, []string, bool) (string, error)) *cobra.Command {
-	var f clientFlags
+func newChange(f *clientFlags, use, short string, args int, do func(context.Context, *client.Client, []string, bool) (string, error)) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use:   use,
@@ -84,12 +79,8 @@ func newChange(use, short string, args int, do func(context.Context, *client.Cli
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.run(cmd, func(ctx context.Context, c *client.Client) error {
 				said, err := do(ctx, c, args, dry)
-				if errors.Is(err, client.ErrNoLeader) {
-					return fmt.Errorf("%w; a membership change needs a majority of the voters. After a permanent quorum loss, create a new cluster "+
-						"from a surviving node: raftkv data recover-cluster --help", err)
-				}
 				if err != nil {
-					return err
+					return explainChange(err)
 				}
 				return f.say(cmd, said, map[string]any{"message": said, "dry_run": dry})
 			})
@@ -97,6 +88,15 @@ func newChange(use, short string, args int, do func(context.Context, *client.Cli
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "only check and print what would happen")
 	return f.add(cmd)
+}
+
+// explainChange adds the way out to the error of a membership change that found no leader.
+func explainChange(err error) error {
+	if errors.Is(err, client.ErrNoLeader) {
+		return fmt.Errorf("%w; a membership change needs a majority of the voters. After a permanent quorum loss, create a new cluster "+
+			"from a surviving node: raftkv data recover-cluster --help", err)
+	}
+	return err
 }
 
 func newTransfer() *cobra.Command {

@@ -24,7 +24,8 @@ func newStatus() *cobra.Command {
 		Long: "status queries every node and lists problems below the table. The table has the columns that fit the terminal,\n" +
 			"or 80 characters; -o plain and -o json have all of them.\n" +
 			"LAG is how many entries a node's state is behind the highest commit index of any node. Reports may be 100 ms\n" +
-			"old, so some LAG is normal under load.\n" +
+			"old, so some LAG is normal under load. It is ? if no node that answers hears a leader.\n" +
+			"Below the table are the nodes that are joining, and the leader's round-trip times; -o json has those of all nodes.\n" +
 			"Exits with status 4 if no node answers or none knows a leader.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -47,6 +48,10 @@ func showStatus(ctx context.Context, c *client.Client, w io.Writer, output strin
 		}
 	} else if e := printStatus(w, columnsOf(w), statusRows(rows)); e != nil {
 		return e
+	} else {
+		for _, line := range clusterNotes(rows) {
+			fmt.Fprintln(w, wrap(line, columnsOf(w)))
+		}
 	}
 	if err != nil {
 		return noStatus(rows, err)
