@@ -29,7 +29,7 @@ type peer struct {
 // health is the state behind this node's own reports. A learner, and a voter with a priority, tell the leader
 // every lookTicks whether they keep up: the leader sees their logs, but not what they have applied.
 type health struct {
-	goal     raft.Index // the leader's commit index at tick began
+	goal     raft.Index // the leader's commit index at tick began; 0 if the node was not ready then
 	began    uint64
 	keepsUp  bool   // the previous goal was on disk and applied within an election timeout
 	yieldsTo uint64 // tick until which this node reports no priority
@@ -98,9 +98,12 @@ func (r *Replica) healthy(id raft.NodeID) bool {
 func (r *Replica) reportHealth(s raft.Status) {
 	h := &r.health
 	if r.tick-h.began >= r.elections(1) {
-		h.keepsUp = min(r.applied, s.Stable) >= h.goal
-		h.goal, _ = r.leaderCommit()
-		h.began = r.tick
+		// Readiness alone is not enough: a node applies committed entries before its own disk has them.
+		h.keepsUp = h.goal > 0 && min(r.applied, s.Stable) >= h.goal
+		h.goal, h.began = 0, r.tick
+		if r.isReady.Load() {
+			h.goal, _ = r.leaderCommit()
+		}
 	}
 	if r.cfg.HealthLevel == 0 || r.level.inForce < r.cfg.HealthLevel || r.leads() || s.Leader == raft.None {
 		return
