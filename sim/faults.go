@@ -101,7 +101,7 @@ func FaultNames() []string {
 	for _, c := range new(plan).climate() {
 		names = append(names, c.name)
 	}
-	return append(names, "late-birth", failoverFault)
+	return append(names, "late-birth", failoverFault, autoJoinFault)
 }
 
 // nemesis injects one fault and comes back.

@@ -42,6 +42,9 @@ func (w *world) birth() {
 		w.newWatcher(n)
 	}
 	w.after(w.upTo(500*milli), w.nemesis)
+	if w.plan.autoJoin {
+		w.startJoining()
+	}
 }
 
 // heal ends all faults: what was cut is joined, what was down comes up.
@@ -108,6 +111,9 @@ func (w *world) demandProgress() {
 			}
 			if w.trouble != nil {
 				return fmt.Sprintf("node %v is not mended", w.trouble.id)
+			}
+			if w.plan.autoJoin && !w.joining.done() {
+				return fmt.Sprintf("automatic joining is at stage %d", w.joining.stage)
 			}
 			w.closing = true
 			return ""

@@ -21,15 +21,17 @@ import (
 // What survives the process: disk, fs, birth. What survives a power cut is what
 // disk and fs say.
 type host struct {
-	w   *world
-	n   int // position in world.hosts
-	id  raft.NodeID
-	log *slog.Logger // nil: nobody listens
+	w    *world
+	n    int // position in world.hosts
+	id   raft.NodeID
+	name string
+	log  *slog.Logger // nil: nobody listens
 
 	disk  *raftlog.Mem
 	fs    *snapshot.MemFS
 	birth raft.Configuration // empty for a node that joins later
 	born  bool               // Birth is stored, so there is a node to start
+	empty bool               // it started without data, to join automatically
 	left  bool               // removed from the cluster: it starts no more
 	dead  bool               // its disk is damaged: it starts no more until it is replaced
 
@@ -89,6 +91,7 @@ type often struct{ tick, landed, worked, turn func() }
 func (w *world) newHost(birth raft.Configuration) *host {
 	n := len(w.hosts)
 	h := &host{w: w, n: n, id: raft.NodeID(n + 1), disk: raftlog.NewMem(), fs: snapshot.NewMemFS(), birth: birth, born: true}
+	h.name = fmt.Sprintf("n%d", h.id)
 	if n%2 == 1 {
 		h.disk.SyncOnce() // the others when the level is raised
 	}

@@ -60,6 +60,7 @@ type plan struct {
 	aimConfig      int           // per mille of fresh configurations: who has it is crashed or cut off
 	lateBirth      bool
 	failover       bool    // see planFailover
+	autoJoin       bool    // see planAutoJoin
 	special        string  // at most one of the faults that only others can mend
 	faults         []fault // this run's
 }
@@ -169,6 +170,7 @@ func (w *world) draw() plan {
 		}
 	}
 	w.planFailover(&p)
+	w.planAutoJoin(&p)
 	return p
 }
 
@@ -213,7 +215,7 @@ func (p *plan) keepNamed(names []string) {
 func (h *host) nodeConfig() node.Config {
 	w, p := h.w, &h.w.plan
 	c := node.DefaultConfig()
-	c.Name = fmt.Sprintf("n%d", h.id)
+	c.Name = h.name
 	c.Logger = w.log
 	if h.log != nil {
 		c.Logger = h.log
@@ -240,7 +242,10 @@ func (h *host) nodeConfig() node.Config {
 	if p.failover {
 		c.SnapshotBytes = 0
 	}
-	if p.scripts+p.collections > 0 || p.failover {
+	if p.autoJoin {
+		c.HealthLevel, c.Priority = statemachine.AutoJoinLevel, w.rand.IntN(3)
+	}
+	if p.scripts+p.collections > 0 || p.failover || p.autoJoin {
 		c.MaxLevel = known
 		c.Level = func(n uint32) []byte { return statemachine.LevelCommand(nil, n) }
 	}

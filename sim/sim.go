@@ -136,7 +136,7 @@ func (w *world) play() (res Result) {
 		res.Plan = w.plan.String()
 	}()
 	w.birth()
-	w.runUntil(w.plan.faultsFor, func() bool { return opt.Steps > 0 && w.events >= opt.Steps })
+	w.runUntil(w.plan.faultsFor, func() bool { return opt.Steps > 0 && w.events >= opt.Steps || w.plan.autoJoin && w.joining.done() })
 	w.heal()
 	w.demandProgress()
 	w.checkEnd()

@@ -23,6 +23,7 @@ type world struct {
 	clients  []*client
 	watchers []*watcher
 	rules    *rules
+	joining  *joining // nil unless plan.autoJoin
 	truth    truth
 	history  history
 	keys     generation

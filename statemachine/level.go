@@ -43,6 +43,9 @@ const (
 	// and that does not depend on its key. RENAME, COPY and DEL then don't read it.
 	longStringLevel = 5
 
+	// AutoJoinLevel allows health reports between nodes, and a learner with the name of the voter that it replaces.
+	AutoJoinLevel = 6
+
 	// LuaServerLevel allows function libraries whose top-level code needs Valkey's table server or version 7.4.
 	LuaServerLevel = 6
 )
