@@ -51,14 +51,14 @@ func TestNemesis(t *testing.T) {
 func TestSelfTestCommand(t *testing.T) {
 	bothTiers(t)
 	dir := filepath.Join(t.TempDir(), "own")
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // it starts four clusters in turn
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // it starts five clusters in turn
 	defer cancel()
 	out, err := exec.CommandContext(ctx, binary, "selftest", "--duration", "1s", "--seed", "3", "--kills", "1", "--freezes", "0", "--restarts", "0", "--dir", dir).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	t.Logf("%s", out)
-	for _, want := range []string{"seed 3", "PASS", "no error at a surviving node", "tokens", "made meanwhile and checked"} {
+	for _, want := range []string{"seed 3", "PASS", "no error at a surviving node", "3 lost disks and two new nodes", "tokens", "made meanwhile and checked"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("it does not say %q", want)
 		}

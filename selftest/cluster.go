@@ -35,6 +35,8 @@ type Options struct {
 	// DataDir, if set, names the data directory of a node.
 	DataDir func(node int) string
 	Env     []string
+	// AutoJoin sets cluster.auto_join on every node.
+	AutoJoin bool
 }
 
 // Cluster is a set of real daemons. Its methods may be called from several goroutines.
@@ -125,6 +127,9 @@ func (n *Node) configure(join bool) error {
 	fmt.Fprintf(&b, "node:\n  name: %s\n  data_dir: %s\ncluster:\n", n.Name, n.Data)
 	if join {
 		b.WriteString("  join: true\n")
+	}
+	if n.cluster.AutoJoin {
+		b.WriteString("  auto_join: true\n")
 	}
 	b.WriteString("  voters:\n")
 	for _, v := range n.cluster.Nodes[:n.cluster.Voters] {

@@ -100,6 +100,12 @@ func (r *failoverRound) run(ctx context.Context, ofFollower bool, res *FailoverR
 	if err := r.inject(ctx); err != nil {
 		return err
 	}
+	r.stop(res)
+	return r.verify(ctx, r.victim)
+}
+
+// stop ends the clients and adds up what they did.
+func (r *failoverRound) stop(res *FailoverResult) {
 	for _, k := range r.clients {
 		k.stop.Store(true)
 	}
@@ -111,17 +117,21 @@ func (r *failoverRound) run(ctx context.Context, ofFollower bool, res *FailoverR
 			res.Longest[r.fault] = max(res.Longest[r.fault], k.longest)
 		}
 	}
-	return r.verify(ctx)
 }
 
-// inject starts the clients, causes the fault and repairs it. Clients make progress in each phase.
-func (r *failoverRound) inject(ctx context.Context) error {
+// connectAll starts clients at every node and waits until they make progress.
+func (r *failoverRound) connectAll(ctx context.Context) error {
 	for _, n := range r.cluster.Nodes {
 		if err := r.connect(ctx, n, n == r.victim); err != nil {
 			return err
 		}
 	}
-	if err := r.progress(ctx); err != nil {
+	return r.progress(ctx)
+}
+
+// inject starts the clients, causes the fault and repairs it. Clients make progress in each phase.
+func (r *failoverRound) inject(ctx context.Context) error {
+	if err := r.connectAll(ctx); err != nil {
 		return err
 	}
 	switch r.fault {
@@ -194,9 +204,9 @@ func (r *failoverRound) progress(ctx context.Context) error {
 	return nil
 }
 
-// verify compares what the stopped clients saw with what the cluster holds.
-func (r *failoverRound) verify(ctx context.Context) error {
-	conn, err := Dial(ctx, r.victim.Client)
+// verify compares what the stopped clients saw with what a node holds.
+func (r *failoverRound) verify(ctx context.Context, at *Node) error {
+	conn, err := Dial(ctx, at.Client)
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ import (
 type selfTest struct {
 	run      selftest.Run
 	failover selftest.Failover
+	autoJoin bool
 	keep     bool // the directory stays, whatever the verdict is
 }
 
@@ -42,7 +43,8 @@ func newSelfTest() *cobra.Command {
 			"history in the directory.\n\n" +
 			"With 3 or 5 nodes a failover test follows. Clients without retries send INCR, pipelines, MULTI, EVAL and BRPOP\n" +
 			"while leaders are killed or frozen and nodes restart gracefully. Clients of the other nodes must see no error,\n" +
-			"counters must be exact, and no job may be lost.",
+			"counters must be exact, and no job may be lost. Under the same clients, each of three nodes then loses its disk in\n" +
+			"turn and the cluster grows to five, with cluster.auto_join and no command.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := s.check(); err != nil {
@@ -61,6 +63,7 @@ func newSelfTest() *cobra.Command {
 	f.IntVar(&s.failover.Kills, "kills", 2, "leader kills in the failover test")
 	f.IntVar(&s.failover.Freezes, "freezes", 1, "leader freezes in the failover test")
 	f.IntVar(&s.failover.Restarts, "restarts", 2, "graceful restarts in the failover test")
+	f.BoolVar(&s.autoJoin, "auto-join", true, "run the test of automatic joining")
 	f.BoolVar(&s.keep, "keep", false, "keep the directory even if the test passes")
 	return c
 }
@@ -111,7 +114,7 @@ func (s *selfTest) do(ctx context.Context, out, errOut io.Writer) error {
 		s.run.Seed = rand.Uint64N(1 << 32)
 	}
 	s.run.Bin, s.run.YAML = exe, selfTestYAML
-	if s.run.Host, err = freeHost(s.run.Voters); err != nil {
+	if s.run.Host, err = freeHost(max(s.run.Voters, 5)); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "%s for %v in %s, seed %d\n", plural(s.run.Voters, "node"), s.run.Duration, s.run.Dir, s.run.Seed)
@@ -122,6 +125,9 @@ func (s *selfTest) do(ctx context.Context, out, errOut io.Writer) error {
 	printVerdict(out, v)
 	if err == nil {
 		err = s.testFailover(ctx, out, bar)
+	}
+	if err == nil {
+		err = s.testAutoJoin(ctx, out, bar)
 	}
 	verdict := "FAIL"
 	if ctx.Err() != nil {
@@ -167,6 +173,29 @@ func (s *selfTest) testFailover(ctx context.Context, out io.Writer, bar *bar) er
 	}
 	fmt.Fprintf(out, "%-15s %s, %d replies, %s, no error at a surviving node\n", "failover", plural(res.Faults, "fault"), res.Replies, plural(res.Jobs, "job"))
 	fmt.Fprintf(out, "%-15s %s\n", "longest wait", strings.Join(waits, ", "))
+	return nil
+}
+
+// testAutoJoin runs the test of automatic joining on a new cluster and prints its result.
+func (s *selfTest) testAutoJoin(ctx context.Context, out io.Writer, bar *bar) error {
+	if s.run.Voters < 3 || !s.autoJoin {
+		return nil
+	}
+	a := selftest.AutoJoin{Options: s.run.Options}
+	a.Dir, a.Voters, a.YAML = filepath.Join(a.Dir, "auto-join"), 3, selfTestYAML+selftest.FailoverYAML
+	a.Progress = func(done, total int, step string) {
+		bar.line(float64(done)/float64(total), fmt.Sprintf("automatic joining %d of %d: %s", done+1, total, step))
+	}
+	if err := os.Mkdir(a.Dir, 0o700); err != nil {
+		return err
+	}
+	res, err := a.Do(ctx)
+	bar.clear()
+	if err != nil {
+		return fmt.Errorf("test of automatic joining: %w", err)
+	}
+	fmt.Fprintf(out, "%-15s %d lost disks and two new nodes, %d replies, no error at a surviving node; slowest join %v\n",
+		"auto-join", a.Voters, res.Replies, res.Slowest.Round(100*time.Millisecond))
 	return nil
 }
 
