@@ -162,6 +162,13 @@ func (t *Transport) SetMembers(c raft.Configuration) {
 	t.applyMembers()
 }
 
+// RefreshAddrs asks Config.Addr again where each member is dialled. Connections that stand are kept.
+func (t *Transport) RefreshAddrs() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.applyMembers()
+}
+
 // applyMembers runs under mu.
 func (t *Transport) applyMembers() {
 	id := t.ident.Load()

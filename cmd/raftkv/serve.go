@@ -25,8 +25,9 @@ func newServe() *cobra.Command {
 		Short: "Run one node",
 		Long: "Runs one node. SIGTERM or SIGINT starts a graceful shutdown: the node transfers leadership, finishes pending\n" +
 			"requests and exits with status 0 within service.stop_timeout. A second signal exits immediately. SIGHUP\n" +
-			"reloads the configuration: limits, timeouts, the password, notifications, backups and log.level take effect\n" +
-			"immediately, and the log lists the changed keys that need a restart.\n" +
+			"reloads the configuration: limits, timeouts, the password, notifications, backups, log.level, node.priority,\n" +
+			"cluster.voters and cluster.auto_join take effect immediately, and the log lists the changed keys that need a\n" +
+			"restart.\n" +
 			"See raftkv config print for the keys, and raftkv help exit-codes.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -80,6 +81,8 @@ func serve(ctx context.Context, file string, flags []config.Flag, stderr *os.Fil
 
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	// Only reads the file and calls control. It ends with ctx; nobody waits for it, because a read can hang.
+	go watchVoters(ctx, file, flags, log, control)
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)

@@ -64,6 +64,7 @@ type daemon struct {
 	cluster    *live.Live // what people see of the cluster
 	waits      *resp.Waits
 	limit      *dataLimit
+	joiner     *joiner
 	http       *httpapi.Server
 
 	phase   atomic.Pointer[string] // what the start waits for; nil once the node runs
@@ -72,6 +73,8 @@ type daemon struct {
 	// has not turned, in nanoseconds, for whoever asks.
 	loop, write patience
 	stuck       atomic.Int64
+	// diskLost: node.guard_file names data that did not appear. The node may join, but never bootstrap.
+	diskLost bool
 	// refetching: the own state was wrong. Only the start and then watch use it.
 	refetching bool
 	// committed is the newest committed configuration; never nil.
@@ -95,7 +98,7 @@ func Run(ctx context.Context, version string, cfg config.Config, log *slog.Logge
 	d := &daemon{shares: shares, version: version, cfg: cfg, log: log, flush: flush, control: control, failed: make(chan error, 1), stopping: make(chan struct{})}
 	d.pressure = heapPressure{budget: shares, live: liveMemory}
 	d.committed.Store(&raft.Configuration{})
-	d.limit = newDataLimit(d)
+	d.limit, d.joiner = newDataLimit(d), newJoiner(d)
 	// Early, because /metrics is served from now on. It knows of nothing yet.
 	d.feed = feed.New(feed.Config{Events: cfg.Feed.Events, Bytes: int64(cfg.Feed.Bytes), Lag: cfg.Feed.Lag, Subscribers: cfg.Feed.Watchers}, 0)
 	d.say("opening the data directory")
@@ -156,6 +159,7 @@ func Run(ctx context.Context, version string, cfg config.Config, log *slog.Logge
 	if err := d.whenThere(ctx, "sentinel.listen", cfg.Sentinel.Listen, func() error { return d.serveSentinel(background) }); err != nil {
 		return unlessStopped(ctx, err)
 	}
+	d.serve("let nodes join", func() error { d.joiner.run(background); return nil })
 	return d.run(ctx, background, end, clients)
 }
 

@@ -37,6 +37,7 @@ func NewControl(start config.Config, level *slog.LevelVar) *Control {
 func liveKeys() [][]string {
 	return [][]string{
 		{"log.level"},
+		{"node.priority"}, {"cluster.voters"}, {"cluster.auto_join"},
 		{"memory.maxmemory"}, {"memory.maxmemory_policy"},
 		{"redis.clients"}, {"redis.write_timeout"}, {"redis.password_file"}, {"redis.recovery_password_file"}, {"redis.notify_keyspace_events"},
 		{"http.connections"}, {"http.debug"}, {"http.hosts"}, {"http.requests"}, {"http.body_bytes"}, {"http.write_timeout"},
@@ -115,6 +116,7 @@ func (d *daemon) follow(now config.Config) {
 func tuning(c config.Config) node.Tuning {
 	t := node.DefaultConfig().Tuning
 	t.RequestTicks = max(1, int(c.Limits.RequestTimeout/c.Raft.Tick))
+	t.Priority = c.Node.Priority
 	t.ApplyBytes = int(c.Limits.ApplyBytes)
 	t.SnapshotEntries, t.SnapshotBytes = c.Snapshot.LogEntries, int(c.Snapshot.LogBytes)
 	t.TrailingEntries = c.Snapshot.KeepEntries

@@ -23,7 +23,10 @@ const guardKind = "guard"
 
 // guardTimeout is how long a start waits for its data before it ends. A unit's process may not
 // see a disk that is mounted after it began; the next one does.
-const guardTimeout = time.Minute
+var guardTimeout = time.Minute
+
+// joinTimeout is how long a node that has given up on its disk waits to be added before it ends, for the same reason.
+const joinTimeout = time.Minute
 
 // guard is what node.guard_file says, from another file system: the data directory has data of this cluster.
 type guard struct {
@@ -59,6 +62,7 @@ func hasBackup(dir string) bool {
 
 // awaitData waits for a disk that is mounted after the daemon starts: on the empty directory below it, nodes
 // would found a new cluster. One that joins never does. The wait also ends when another voter was given a backup.
+// With cluster.auto_join the node gives the disk up after guardTimeout, if a leader is there to add it.
 func (d *daemon) awaitData(ctx context.Context) error {
 	dir, file := d.cfg.Node.DataDir, d.cfg.Node.GuardFile
 	if file == "" || d.cfg.Cluster.Join {
@@ -78,18 +82,30 @@ func (d *daemon) awaitData(ctx context.Context) error {
 		if hasData(dir) || hasBackup(dir) {
 			return nil
 		}
-		if o := d.restoreElsewhere(ctx); o != nil {
+		expired := time.Since(began) >= guardTimeout
+		o, hasLeader := d.askVoters(ctx, expired && d.cfg.Cluster.AutoJoin)
+		if hasLeader {
+			d.log.Warn("the disk of node.data_dir did not appear; joining the cluster as a new node", "dir", dir)
+			d.diskLost = true
+			return nil
+		}
+		if o != nil {
 			d.log.Info("another voter is restoring a backup; bootstrapping with an empty data directory", "backup", o.String())
 			return nil
 		}
 		fault := fmt.Errorf("node.data_dir %s is empty, but %s says that this node has data of cluster %v there: mount its disk. If that "+
 			"data is permanently lost, set cluster.join: true to rejoin the other members, or remove %s to bootstrap a new "+
 			"cluster", dir, file, g.Cluster, file)
+		if d.cfg.Cluster.AutoJoin {
+			fault = fmt.Errorf("node.data_dir %s is empty, but %s says that this node has data of cluster %v there: mount its disk. After %v "+
+				"the node joins with an empty directory, if the other members have a leader. Remove %s to bootstrap a new cluster",
+				dir, file, g.Cluster, guardTimeout, file)
+		}
 		if looks == 0 {
 			d.say("waiting for the disk of " + dir)
 			d.log.Error("waiting: " + fault.Error())
 		}
-		if time.Since(began) >= guardTimeout {
+		if expired {
 			return exit.With(exit.Disk, fault)
 		}
 		select {
@@ -100,9 +116,9 @@ func (d *daemon) awaitData(ctx context.Context) error {
 	}
 }
 
-// restoreElsewhere returns the backup from which the other voters are bootstrapping, or nil. It writes nothing:
-// the data directory may be a bare mount point.
-func (d *daemon) restoreElsewhere(ctx context.Context) *identity.Origin {
+// askVoters returns the backup from which the other voters are bootstrapping, or nil, and with forLeader whether they
+// have a leader. It writes nothing: the data directory may be a bare mount point.
+func (d *daemon) askVoters(ctx context.Context, forLeader bool) (restoring *identity.Origin, hasLeader bool) {
 	var peers []string
 	for _, v := range d.cfg.Cluster.Voters {
 		if v.Name != d.cfg.Node.Name {
@@ -111,12 +127,12 @@ func (d *daemon) restoreElsewhere(ctx context.Context) *identity.Origin {
 	}
 	t, err := transport.Listen(d.peerConfig(identity.AnswerWithoutData))
 	if err != nil {
-		d.log.Debug("can't ask the other voters about a restore", "error", err)
-		return nil
+		d.log.Debug("can't ask the other voters", "error", err)
+		return nil, false
 	}
 	defer t.Close()
 	self, _ := identity.Read(d.cfg.Node.DataDir) // there is one only after an interrupted bootstrap
-	return identity.PendingRestore(ctx, t.Exchange, self, peers)
+	return identity.PendingRestore(ctx, t.Exchange, self, peers), forLeader && identity.HasLeader(ctx, t.Exchange, peers)
 }
 
 // noteData writes node.guard_file, once the data directory belongs to a cluster.

@@ -25,8 +25,9 @@ func (d *daemon) openIdentity() error {
 	}
 	c := identity.Config{
 		Self: identity.Place{Name: d.cfg.Node.Name, Peer: d.cfg.Peer.Advertise, Client: d.cfg.Redis.Advertise, HTTP: d.cfg.HTTP.Advertise},
-		Join: d.cfg.Cluster.Join,
+		Join: d.cfg.Cluster.Join || d.diskLost,
 
+		AutoJoin: d.cfg.Cluster.AutoJoin,
 		Capacity: d.shares.capacity(),
 	}
 	for _, v := range d.cfg.Cluster.Voters {
@@ -78,11 +79,19 @@ func (d *daemon) bootstrap(ctx context.Context) error {
 	waiting := sync.OnceFunc(func() {
 		d.serve("tell the supervisor", func() error { d.petUntilRunning(); return nil })
 	})
+	if d.diskLost { // the disk may still come, and only the next start would see it
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, joinTimeout)
+		defer cancel()
+	}
 	err := d.id.Bootstrap(ctx, d.transport.Exchange, func(state string) {
 		waiting()
 		d.say(state)
 		d.log.Info("not part of a cluster yet", "state", state)
 	})
+	if d.diskLost && errors.Is(err, context.DeadlineExceeded) {
+		return exit.With(exit.Disk, fmt.Errorf("node.data_dir %s is empty, and the cluster has not added this node: %w", d.cfg.Node.DataDir, err))
+	}
 	if err != nil {
 		return exit.With(IdentityCode(err), err)
 	}

@@ -30,6 +30,9 @@ func (d *daemon) voter() error {
 	case s.Fence != "":
 		return errors.New("this node is fenced and does not vote: " + s.Fence)
 	case !slices.ContainsFunc(s.Members, func(m node.MemberStatus) bool { return m.ID == s.ID && !m.Learner }):
+		if _, listed := d.joiner.voter(s.Name); listed && d.control.AutoJoins() {
+			return errors.New("this node is a learner and does not vote yet; raftkv status shows what the leader waits for")
+		}
 		return errors.New("this node is a learner and does not vote; run: raftkv member promote " + s.Name)
 	}
 	return nil

@@ -23,8 +23,12 @@ func (d *daemon) removed() error {
 			continue
 		}
 		running = append(running, fmt.Sprintf("%s at %s", m.Name, m.Peer))
-		v, ok := d.cfg.Voter(m.Name)
+		v, ok := d.joiner.voter(m.Name)
 		listed = listed || ok && v.Peer == m.Peer
+	}
+	if _, self := d.joiner.voter(d.cfg.Node.Name); self && listed && d.cfg.Cluster.AutoJoin {
+		return exit.With(exit.Identity, fmt.Errorf("this node was removed from the cluster, or replaced while it was away; to let it join again as a new one, "+
+			"empty %s and start it", d.cfg.Node.DataDir))
 	}
 	if !listed {
 		join += " and list running members in cluster.voters (" + strings.Join(running, ", ") + ")"

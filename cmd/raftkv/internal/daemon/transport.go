@@ -57,7 +57,7 @@ func (d *daemon) peerConfig(answer func([]byte) []byte) transport.Config {
 // Of a first member, an address in the own YAML wins if somebody has changed it since the cluster's birth;
 // else it may be right again after a move back.
 func (d *daemon) peerAddr(m raft.Member) (addr, other string) {
-	v, listed := d.cfg.Voter(m.Name)
+	v, listed := d.joiner.voter(m.Name)
 	born, first := d.firstVoter(m.ID)
 	switch {
 	case !listed || !first || v.Peer == m.Peer:
