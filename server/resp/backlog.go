@@ -10,6 +10,7 @@ import (
 // message is an encoded pub/sub message, invalidation or MONITOR line. Its receivers share it.
 type message struct {
 	b       []byte
+	change  *keyChange // of an invalidation that NOLOOP may suppress
 	holders atomic.Int32
 }
 
@@ -27,7 +28,7 @@ type backlog struct {
 
 const (
 	pushOverhead    = 32 // bytes per message and receiver
-	messageOverhead = 32 // bytes per message
+	messageOverhead = 48 // bytes per message
 )
 
 // hold adds a receiver and returns how many more bytes are in use.
@@ -192,6 +193,9 @@ func (c *conn) sendMessages(w *wire.Writer, pushes []push) bool {
 	}
 	r.mu.Unlock()
 	for _, p := range pushes {
+		if p.change != nil && r.sawChange(*p.change) {
+			continue
+		}
 		if len(p.b) > bulkDirect {
 			if !c.send(w) || !c.sendBytes(p.b) {
 				return false

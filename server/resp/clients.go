@@ -33,14 +33,8 @@ func clientCommands(*Server) []row {
 				Since: "2.6.9", Cost: "O(1)", Summary: "Get the name of the connection"}, local: getName},
 			{Spec: command.Spec{Name: "getredir", Arity: 2, Flags: command.Local | command.Loading | command.NoScript,
 				Since: "6.0.0", Cost: "O(1)",
-				Summary: "Return 0 with tracking and -1 without: invalidations are never redirected"},
-				local: func(c *conn, _ [][]byte) {
-					if c.track.on {
-						c.w.Int(0)
-						return
-					}
-					c.w.Int(-1)
-				}},
+				Summary: "Get the ID of the connection that receives invalidations: 0 for this one, -1 without tracking"},
+				local: func(c *conn, _ [][]byte) { c.w.Int(c.track.redirectID()) }},
 			{Spec: command.Spec{Name: "id", Arity: 2, Flags: command.Local | command.Loading | command.NoScript,
 				Since: "5.0.0", Cost: "O(1)", Summary: "Get the ID of the connection"},
 				local: func(c *conn, _ [][]byte) { c.w.Int(int64(c.id)) }},
@@ -89,6 +83,8 @@ type shared struct {
 	db    atomic.Uint32
 	subs  [channelKinds]atomic.Int32
 
+	redirect atomic.Int64 // see tracking.redirectID
+
 	mu                    sync.Mutex
 	name, libName, libVer string
 }
@@ -110,7 +106,7 @@ func (c *conn) share() {
 }
 
 func (c *conn) setProto(proto int) {
-	if proto != 3 {
+	if proto != 3 && c.track.redirect == nil {
 		c.untrack()
 	}
 	c.w.Proto = proto
@@ -227,10 +223,10 @@ func (c *conn) describe() string {
 	c.shared.mu.Unlock()
 	slots, bytes := c.ring.load()
 	return fmt.Sprintf("id=%d addr=%v laddr=%v fd=-1 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=-1 qbuf=0 qbuf-free=0"+
-		" argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=r cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s\n",
+		" argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
 		c.id, c.remote(), c.nc.LocalAddr(), name, int(now.Sub(c.since)/time.Second), int(now.Sub(time.Unix(0, c.shared.at.Load()))/time.Second),
 		flags, c.shared.db.Load(), subs[plainChannel].Load(), subs[channelPattern].Load(), subs[shardChannel].Load(),
-		slots, bytes, bytes, cmd, user, c.shared.proto.Load(), libName, libVer)
+		slots, bytes, bytes, cmd, user, c.shared.redirect.Load(), c.shared.proto.Load(), libName, libVer)
 }
 
 // load is how many replies are due and how many bytes are held for them.
@@ -253,6 +249,18 @@ func (s *Server) connections() []*conn {
 	s.mu.Unlock()
 	sort.Slice(list, func(i, j int) bool { return list[i].id < list[j].id })
 	return list
+}
+
+// connection returns the connection with an ID, or nil.
+func (s *Server) connection(id int64) *conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		if c.id == uint64(id) && c.ctx.Err() == nil {
+			return c
+		}
+	}
+	return nil
 }
 
 // ofType tells whether a connection is of a type of CLIENT LIST; ok is false if there is no such type.

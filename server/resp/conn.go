@@ -104,6 +104,7 @@ func newConn(s *Server, nc net.Conn, id uint64) *conn {
 	c.ring.refusal.pause = s.cfg.PipelinePause
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.shared.proto.Store(2)
+	c.shared.redirect.Store(c.track.redirectID())
 	c.shared.at.Store(c.since.UnixNano())
 	c.refreshUser(s.access.Now())
 	return c
@@ -341,7 +342,7 @@ func (c *conn) handle(args [][]byte) bool {
 		return true
 	}
 	if r := c.prepare(cmd, args); r != nil {
-		c.request(cmd, r)
+		c.request(r)
 	}
 	return true
 }
@@ -358,11 +359,14 @@ func (c *conn) prepare(cmd *row, args [][]byte) *command.Request {
 		c.answer()
 		return nil
 	}
+	if c.track.on {
+		c.noteKeys(queued{cmd, args})
+	}
 	return &c.req
 }
 
 // request adds a command for the node to the batch.
-func (c *conn) request(cmd *row, r *command.Request) {
+func (c *conn) request(r *command.Request) {
 	kind := node.Write
 	switch {
 	case !r.Cmd.Op.ReadOnly():
@@ -371,10 +375,6 @@ func (c *conn) request(cmd *row, r *command.Request) {
 		kind = node.StaleRead
 	default:
 		kind = node.Read
-	}
-	if c.track.on && c.multi == nil {
-		c.noteKeys(queued{cmd, r.Args})
-		c.track.caching = 0
 	}
 	data := c.encode(&r.Cmd)
 	c.batch = append(c.batch, node.Request{Kind: kind, Data: data, Slot: c.next + uint64(len(c.slots)), Behind: true, Optional: isInfo(r.Spec)})

@@ -284,7 +284,6 @@ func exec(c *conn, args [][]byte) bool {
 	defer m.release()
 	if c.track.on {
 		c.noteKeys(list...)
-		c.track.caching = 0
 	}
 	c.endMulti()
 	block := statemachine.Command{Op: statemachine.OpReadBlock, Num: int64(len(watches)), Args: m.small.encoded[:0]}
@@ -358,12 +357,12 @@ func exec(c *conn, args [][]byte) bool {
 	if waits {
 		return c.execAndWait(block, parts, caller.Selected != c.selected)
 	}
-	cmd, r := c.srv.table.byName["exec"], &c.req
-	r.Reset(&cmd.Spec, args, c.caller())
+	r := &c.req
+	r.Reset(&c.srv.table.byName["exec"].Spec, args, c.caller())
 	block.Args = append(r.Cmd.Args, block.Args...) // the request outlives m
 	r.Cmd = block
 	r.Stale = c.stale && len(watches) == 0
-	c.request(cmd, r)
+	c.request(r)
 	c.slots[len(c.slots)-1].parts = parts
 	return true
 }

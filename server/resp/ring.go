@@ -58,6 +58,7 @@ type ring struct {
 	guess    int // what such a read is charged with
 
 	outbox
+	scriptKeys []scriptKey // for NOLOOP, by ascending slot
 
 	refusal refusal
 	usage   ringUsage
@@ -237,6 +238,9 @@ func (r *ring) fill(replies []node.Reply) (flooded bool) {
 func (r *ring) settle(n uint64, rep *node.Reply, audited *auditLine) {
 	s := &r.slots[n&uint64(len(r.slots)-1)]
 	s.reply, s.done = *rep, true
+	if r.scriptKeys != nil && rep.Outcome == node.Applied {
+		r.scriptRan(n, rep.Index)
+	}
 	if s.audit != nil { // not left to the writer, which ends with the client
 		audited.add(s.audit, &s.reply)
 	}

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,7 +25,8 @@ type tracking struct {
 	on, bcast, optIn, optOut, noLoop bool
 	caching                          int // CLIENT CACHING, for what comes next: +1 yes, -1 no
 	prefixes                         []string
-	bytes                            int // of the keys that are noted
+	bytes                            int   // of the keys that are noted
+	redirect                         *conn // gets the invalidations; nil: the connection itself
 }
 
 // Bounds of the keys that are noted for one connection. Above one of them it is told to
@@ -39,12 +41,14 @@ const (
 // to know of all keys with a prefix. hub.mu guards it.
 type tracked struct {
 	byKey map[string]map[*conn]struct{}
-	keys  map[*conn]map[string]struct{}
+	keys  map[*conn]map[string]bool // true: NOLOOP applies to the key, see noloop.go
 	bcast map[*conn][]string
+
+	redirect map[*conn]*conn
 }
 
 func newTracked() tracked {
-	return tracked{make(map[string]map[*conn]struct{}), make(map[*conn]map[string]struct{}), make(map[*conn][]string)}
+	return tracked{map[string]map[*conn]struct{}{}, map[*conn]map[string]bool{}, map[*conn][]string{}, map[*conn]*conn{}}
 }
 
 func (t *tracked) idle() bool { return len(t.keys) == 0 && len(t.bcast) == 0 }
@@ -82,8 +86,8 @@ func trackingCommands() []*row {
 	return []*row{
 		{Spec: command.Spec{Name: "tracking", Arity: -3, Flags: command.Local | command.Loading | command.NoScript,
 			Since: "6.0.0", Cost: "O(1)",
-			Syntax:  "ON | OFF [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
-			Summary: "Receive invalidations for client-side caching (RESP3 only); NOLOOP is ignored"}, local: clientTracking},
+			Syntax:  "ON | OFF [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
+			Summary: "Receive invalidations for client-side caching; RESP2 needs REDIRECT to a connection of the same node"}, local: clientTracking},
 		{Spec: command.Spec{Name: "caching", Arity: 3, Flags: command.Local | command.Loading | command.NoScript,
 			Since: "6.0.0", Cost: "O(1)", Syntax: "YES | NO", Summary: "Track the keys of the next command, or don't"},
 			local: clientCaching},
@@ -107,9 +111,12 @@ func clientTracking(c *conn, args [][]byte) {
 			t.optOut = true
 		case command.Is(args[i], "noloop"):
 			t.noLoop = true
-		case command.Is(args[i], "redirect"):
-			c.w.Error("ERR REDIRECT is not supported; use RESP3")
-			return
+		case command.Is(args[i], "redirect") && i+1 < len(args):
+			i++
+			if text := t.redirectTo(c.srv, args[i]); text != "" {
+				c.w.Error(text)
+				return
+			}
 		default:
 			c.w.Error(command.ErrSyntax)
 			return
@@ -123,8 +130,8 @@ func clientTracking(c *conn, args [][]byte) {
 	case !command.Is(args[2], "on"):
 		c.w.Error(command.ErrSyntax)
 		return
-	case c.w.Proto != 3:
-		c.w.Error("ERR tracking needs RESP3: HELLO 3")
+	case c.w.Proto != 3 && t.redirect == nil:
+		c.w.Error("ERR tracking needs RESP3 (HELLO 3) or REDIRECT")
 		return
 	case len(t.prefixes) > 0 && !t.bcast:
 		c.w.Error("ERR PREFIX option requires BCAST mode to be enabled")
@@ -160,7 +167,34 @@ func clientTracking(c *conn, args [][]byte) {
 		return
 	}
 	c.track = t
+	c.shared.redirect.Store(t.redirectID())
 	c.w.Status("OK")
+}
+
+// redirectTo parses the client ID of REDIRECT. It returns an error reply, or "".
+func (t *tracking) redirectTo(s *Server, arg []byte) string {
+	id, ok := wire.ParseInt(arg)
+	switch {
+	case t.redirect != nil:
+		return "ERR A client can only redirect to a single other client"
+	case !ok:
+		return command.ErrInteger
+	}
+	if t.redirect = s.connection(id); t.redirect == nil {
+		return "ERR The client ID you want redirect to does not exist"
+	}
+	return ""
+}
+
+// redirectID returns the reply to CLIENT GETREDIR.
+func (t *tracking) redirectID() int64 {
+	switch {
+	case !t.on:
+		return -1
+	case t.redirect == nil:
+		return 0
+	}
+	return int64(t.redirect.id)
 }
 
 func clientCaching(c *conn, args [][]byte) {
@@ -191,20 +225,17 @@ func trackingInfo(c *conn, _ [][]byte) {
 	for _, f := range []struct {
 		is   bool
 		name string
-	}{{t.bcast, "bcast"}, {t.optIn, "optin"}, {t.optOut, "optout"}, {t.caching == 1, "caching-yes"}, {t.caching == -1, "caching-no"}, {t.noLoop, "noloop"}} {
+	}{{t.bcast, "bcast"}, {t.optIn, "optin"}, {t.optOut, "optout"}, {t.caching == 1, "caching-yes"}, {t.caching == -1, "caching-no"}, {t.noLoop, "noloop"},
+		{t.redirect != nil && t.redirect.ctx.Err() != nil, "broken_redirect"}} {
 		if f.is {
 			flags = append(flags, f.name)
 		}
-	}
-	redirect := int64(-1)
-	if t.on {
-		redirect = 0
 	}
 	c.w.Map(3)
 	c.w.BulkString("flags")
 	command.WriteStatuses(&c.w, flags)
 	c.w.BulkString("redirect")
-	c.w.Int(redirect)
+	c.w.Int(t.redirectID())
 	c.w.BulkString("prefixes")
 	c.w.Array(len(t.prefixes))
 	for _, p := range t.prefixes {
@@ -219,10 +250,15 @@ func (h *hub) track(c *conn, t *tracking) error {
 	if err := h.read(); err != nil {
 		return err
 	}
+	if t.redirect != nil {
+		h.tracked.redirect[c] = t.redirect
+	} else {
+		delete(h.tracked.redirect, c)
+	}
 	if t.bcast {
 		h.tracked.bcast[c] = slices.Clone(t.prefixes)
 	} else if h.tracked.keys[c] == nil {
-		h.tracked.keys[c] = make(map[string]struct{})
+		h.tracked.keys[c] = make(map[string]bool)
 	}
 	return nil
 }
@@ -233,39 +269,48 @@ func (c *conn) untrack() {
 		return
 	}
 	c.track = tracking{}
+	c.shared.redirect.Store(c.track.redirectID())
 	h := c.srv.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.tracked.forget(c)
 	delete(h.tracked.keys, c)
 	delete(h.tracked.bcast, c)
+	delete(h.tracked.redirect, c)
 	h.rest()
 }
 
-// noteKeys notes the keys of a read, or of the reads of a block, that is about to
-// be sent, if the client may keep what it will hear.
+// noteKeys tracks the keys of a request, or of the commands of a transaction, that is about to get the next slot.
+// A script runs on the leader, so all keys that it declares count as read.
 func (c *conn) noteKeys(list ...queued) {
 	t := &c.track
-	if t.bcast || t.optIn && t.caching != 1 || t.optOut && t.caching == -1 {
+	caching := t.caching
+	t.caching = 0
+	if t.bcast || t.optIn && caching != 1 || t.optOut && caching == -1 {
 		return
 	}
-	each := func(f func(key []byte)) {
+	each := func(f func(key []byte, mayWrite bool)) {
 		for _, q := range list {
-			if q.cmd.Flags&command.Read == 0 {
+			if q.cmd.Name == "once" {
+				q.args = q.args[3:]
+				q.cmd, _ = c.srv.table.lookup(q.args) // parseOnce has checked it
+			}
+			if q.cmd.Flags&(command.Read|command.Script) == 0 {
 				continue
 			}
 			q.cmd.EachKey(q.args, func(i int, _ command.KeyUse) bool {
-				f(q.args[i])
+				f(q.args[i], q.cmd.Flags&command.Write != 0)
 				return true
 			})
 		}
 	}
+	slot := c.next + uint64(len(c.slots))
 	h := c.srv.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	mine := h.tracked.keys[c]
 	count, size := 0, 0
-	each(func(key []byte) {
+	each(func(key []byte, _ bool) {
 		if _, has := mine[string(key)]; !has {
 			count, size = count+1, size+len(key)
 		}
@@ -274,15 +319,24 @@ func (c *conn) noteKeys(list ...queued) {
 		h.tracked.forget(c)
 		clear(mine)
 		t.bytes = 0
-		// Behind all replies that have a place, sent or not: they were noted, and are no more.
-		c.push(c.next+uint64(len(c.slots)), &message{b: invalidateAll})
+		// After all replies that have a slot, sent or not: their keys are no longer tracked.
+		if all := new(invalidation); t.redirect == nil {
+			c.push(slot, all.in(3))
+		} else {
+			h.sendInvalidation(c, all)
+		}
 	}
-	each(func(name []byte) {
+	each(func(name []byte, mayWrite bool) {
 		key := string(name)
-		if _, has := mine[key]; has {
+		noLoop, has := mine[key]
+		noLoop = (noLoop || !has) && mayWrite && t.noLoop && t.redirect == nil
+		if noLoop {
+			c.ring.noteScript(slot, name)
+		}
+		mine[key] = noLoop
+		if has {
 			return
 		}
-		mine[key] = struct{}{}
 		t.bytes += len(key)
 		if h.tracked.byKey[key] == nil {
 			h.tracked.byKey[key] = make(map[*conn]struct{})
@@ -291,47 +345,87 @@ func (c *conn) noteKeys(list ...queued) {
 	})
 }
 
-// invalidateAll tells a client to forget all that it keeps.
-var invalidateAll = func() []byte {
-	w := wire.Writer{Proto: 3}
-	w.Push(2)
-	w.BulkString("invalidate")
-	w.Null()
-	return w.Bytes()
-}()
+// invalidateChannel is the channel on which a RESP2 connection receives redirected invalidations.
+const invalidateChannel = "__redis__:invalidate"
 
-// invalidate tells of a change to whoever tracks the key.
+// invalidation names the keys that clients must drop from their caches.
+type invalidation struct {
+	keys    [][]byte    // nil: all
+	encoded [4]*message // by protocol version
+}
+
+// in returns the message in RESP2 or RESP3. All receivers share it.
+func (v *invalidation) in(proto int) *message {
+	if v.encoded[proto] != nil {
+		return v.encoded[proto]
+	}
+	w := wire.Writer{Proto: proto}
+	if proto == 3 {
+		w.Push(2)
+		w.BulkString("invalidate")
+	} else {
+		w.Push(3)
+		w.BulkString("message")
+		w.BulkString(invalidateChannel)
+	}
+	if v.keys == nil {
+		w.Null()
+	} else {
+		w.Array(len(v.keys))
+	}
+	for _, key := range v.keys {
+		w.Bulk(key)
+	}
+	v.encoded[proto] = &message{b: w.Bytes()}
+	return v.encoded[proto]
+}
+
+// sendInvalidation sends v to c, or to the connection that c redirects to. The caller holds mu.
+func (h *hub) sendInvalidation(c *conn, v *invalidation) {
+	switch to := cmp.Or(h.tracked.redirect[c], c); {
+	case to.ctx.Err() != nil:
+		if to != c && c.shared.proto.Load() == 3 {
+			w := wire.Writer{Proto: 3}
+			w.Push(2)
+			w.BulkString("tracking-redir-broken")
+			w.Int(int64(to.id))
+			c.pushBehind(&message{b: w.Bytes()})
+		}
+	case to.shared.proto.Load() == 3:
+		to.pushBehind(v.in(3))
+	default:
+		if s, subscribed := h.subs[plainChannel][invalidateChannel][to]; subscribed {
+			to.push(s.slot, v.in(2))
+		}
+	}
+}
+
+// invalidate notifies the connections that track a changed key. The caller holds mu.
 func (h *hub) invalidate(e *feed.Event) {
 	if h.tracked.idle() {
 		return
 	}
+	var v invalidation
 	switch e.Kind {
 	case statemachine.ChangeFlush, statemachine.ChangeSwap:
 		for c := range h.tracked.keys {
-			c.pushBehind(&message{b: invalidateAll})
+			h.sendInvalidation(c, &v)
 		}
 		for c := range h.tracked.bcast {
-			c.pushBehind(&message{b: invalidateAll})
+			h.sendInvalidation(c, &v)
 		}
 	case statemachine.ChangeKey:
-		var m *message
-		tell := func(c *conn) {
-			if m == nil {
-				w := wire.Writer{Proto: 3}
-				w.Push(2)
-				w.BulkString("invalidate")
-				w.Array(1)
-				w.Bulk(e.Key)
-				m = &message{b: w.Bytes()}
-			}
-			c.pushBehind(m)
-		}
+		v.keys = [][]byte{e.Key}
 		for c := range h.tracked.byKey[string(e.Key)] {
-			tell(c)
+			if h.tracked.keys[c][string(e.Key)] && h.tracked.redirect[c] == nil {
+				c.pushBehind(&message{b: v.in(3).b, change: &keyChange{hashKey(e.Key), e.Index}})
+			} else {
+				h.sendInvalidation(c, &v)
+			}
 		}
 		for c, prefixes := range h.tracked.bcast {
 			if len(prefixes) == 0 || slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(string(e.Key), p) }) {
-				tell(c)
+				h.sendInvalidation(c, &v)
 			}
 		}
 	}

@@ -19,7 +19,7 @@ func TestTracking(t *testing.T) {
 			t.Errorf("heard %q, want %q", got, want)
 		}
 	}
-	k.expect("-ERR tracking needs RESP3: HELLO 3", "client tracking on")
+	k.expect("-ERR tracking needs RESP3 (HELLO 3) or REDIRECT", "client tracking on")
 	k.say("hello 3")
 	k.expect("-ERR You can't specify both OPTIN mode and OPTOUT mode", "client tracking on optin optout")
 	k.expect("-ERR PREFIX option requires BCAST mode to be enabled", "client tracking on prefix a")

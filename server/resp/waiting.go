@@ -39,7 +39,7 @@ func wait(c *conn, args [][]byte) bool {
 		return true
 	}
 	if !r.Blocks || c.srv.cfg.Waits == nil {
-		c.request(c.newest, r)
+		c.request(r)
 		return true
 	}
 	cmd, aux := r.Spec, r.Aux
