@@ -47,9 +47,8 @@ func (v *View) Wall() raft.Time { return v.m.Wall() }
 // entries. Which keys exist still depends on the applied entries alone.
 func (m *Machine) QueryAt(now raft.Time, cmd, dst []byte) []byte {
 	m.st.readAt = now
-	dst = m.Query(cmd, dst)
-	m.st.readAt = 0
-	return dst
+	defer func() { m.st.readAt = 0 }() // also after a panic: Apply must never see it
+	return m.Query(cmd, dst)
 }
 
 func (m *Machine) setOffset(c *Command, _ *item, dst []byte) []byte {

@@ -9,7 +9,7 @@ package statemachine
 func (v *View) AllowInPlace() { v.allowInPlace = true }
 
 // InPlace reports whether the running script has changed the machine temporarily.
-func (v *View) InPlace() bool { return v.m.st.InPlace() }
+func (v *View) InPlace() bool { return v.m.st.InPlace() || v.rollingBack }
 
 // dispatch runs a command of a script.
 func (v *View) dispatch(c *Command, dst []byte) []byte {
@@ -41,7 +41,8 @@ func (v *View) redoInPlace() {
 // giveBack undoes the changes in place. The overlay is then no longer exact.
 func (v *View) giveBack() {
 	if s := v.m.st; s.InPlace() {
+		v.rollingBack = true
 		s.Rollback()
-		v.ended = true
+		v.rollingBack, v.ended = false, true
 	}
 }

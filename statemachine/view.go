@@ -27,6 +27,8 @@ type View struct {
 	ended   bool     // the overlay is no longer exact, so no other request may run
 
 	allowInPlace bool
+	rollingBack  bool   // giveBack has begun and not ended
+	aborted      string // see Abort
 
 	// Of the request that runs.
 	commands [][]byte // its writes
@@ -112,11 +114,28 @@ func (v *View) Time() raft.Time { return v.m.st.Now }
 //
 // eval runs a script: by Do, Source and Load it sees the state and changes it. The reply
 // that it returns is opaque here and becomes a result of kind ResultBytes.
+//
+// If Run panics and InPlace then reports true, the Machine is damaged and must be discarded. Otherwise see Abort.
 func (v *View) Run(request []byte, eval func(*Command) (reply []byte)) (entry, result []byte) {
 	if v.ended {
 		return nil, nil
 	}
-	defer v.giveBack()
+	entry, result = v.runTagged(request, eval)
+	v.giveBack() // not deferred: an edit that a panic has interrupted may be impossible to undo
+	return entry, result
+}
+
+// Abort answers the request for which Run has just panicked with an error text, as Run would have after Fail.
+// Entries that Run returned earlier stay valid, but no further request runs in this view.
+func (v *View) Abort(request []byte, text string) (entry, result []byte) {
+	v.undo()
+	v.aborted = text
+	entry, result = v.runTagged(request, nil)
+	v.ended = true
+	return entry, result
+}
+
+func (v *View) runTagged(request []byte, eval func(*Command) (reply []byte)) (entry, result []byte) {
 	tag, request := Tags{}.Split(request)
 	entry, result = v.runRequest(request, eval)
 	v.started, v.ended = true, v.ended || v.m.st.Deferring()
@@ -156,7 +175,9 @@ func (v *View) runRequest(request []byte, eval func(*Command) (reply []byte)) (e
 	m.beginAdmission()
 	m.admission.script, m.usage = c.Op == OpEval, v.base.usage
 	m.admission.undo = v.held
-	result = v.run(c, eval)
+	if v.fault = v.aborted; v.fault == "" {
+		result = v.run(c, eval)
+	}
 	if v.held = m.admission.undo; v.held.exceeded && v.started {
 		v.ended, m.outOfMemory = true, 0
 		return nil, nil

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"fmt"
-	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -93,12 +92,15 @@ func (s *Scripts) Run(now raft.Time, requests [][]byte, stop func() bool) (at ra
 		s.killed.Store(false)
 		s.running.Store(true)
 		h := &host{s: s, srv: srv, table: table, env: env, view: view, stop: stop}
-		entry, result := view.Run(b, h.eval)
-		if entry == nil && result == nil {
+		r := h.runContained(b)
+		if r.Damaged {
+			return view.Time(), append(ran, r) // without calling stop, which serves reads
+		}
+		if r.Entry == nil && r.Result == nil {
 			break // it needs a new view
 		}
-		ran = append(ran, node.Ran{Entry: entry, Result: result})
-		if size += len(entry) + len(result); stop() || size > runBytes {
+		ran = append(ran, r)
+		if size += len(r.Entry) + len(r.Result); r.Panic != nil || stop() || size > runBytes {
 			break
 		}
 	}
@@ -157,8 +159,9 @@ type host struct {
 	user     *access.User
 	selected command.Selection
 	readOnly bool
-	asked    bool     // the command comes from a client, see statemachine.FlagCommand; monitors saw it there
-	audited  []string // the script's successful commands with command.Audit
+	asked    bool        // the command comes from a client, see statemachine.FlagCommand; monitors saw it there
+	audited  []string    // the script's successful commands with command.Audit
+	panicked *node.Panic // see Panicked
 	req      command.Request
 }
 
@@ -170,7 +173,6 @@ const (
 
 // eval runs one script and returns its reply in the bytes of the protocol's version 3.
 func (h *host) eval(c *statemachine.Command) []byte {
-	defer h.contain()
 	w := wire.Writer{Proto: 3}
 	fail := func(text string) []byte {
 		h.failOverLimit(text)
@@ -375,15 +377,6 @@ func (h *host) do(c *statemachine.Command) (statemachine.Result, error) {
 		}
 	}
 	return statemachine.DecodeResult(b)
-}
-
-// contain turns a panic into an error. The view undoes what the script has changed. If it ended
-// the process, it would be retried on the next leader and end that too.
-func (h *host) contain() {
-	if p := recover(); p != nil {
-		h.s.cfg.Log.Error("a script caused an internal error; please report it", "panic", p, "stack", string(debug.Stack()))
-		h.view.Fail("ERR the script did nothing: internal error, see the leader's log")
-	}
 }
 
 // captureReply returns the reply that f writes in RESP2 or RESP3.

@@ -69,6 +69,9 @@ func (e *Engine) Run(s *Script, r Run, h Host) (reply resp.Value) {
 			if now.calling {
 				panic(p) // the host's own
 			}
+			if o, ok := h.(PanicObserver); ok {
+				o.Panicked(p)
+			}
 			// Clients repeat a script that had no answer. If it ended the process, it would end one after another.
 			reply = errorReply(fmt.Sprintf("ERR Script ended by a fault of the engine, please report it: %v", p), s, state.Place)
 			ended(h, reply)

@@ -42,6 +42,10 @@ type Permitter interface {
 // Run.Stop, instead of coming to its own end: text is the reply. What it did until then is half done.
 type Ender interface{ Ended(text string) }
 
+// PanicObserver is a Host that wants to know of a panic in the engine, which ends the script with an error.
+// Panicked gets the result of recover, and is called while the stack still shows the cause.
+type PanicObserver interface{ Panicked(recovered any) }
+
 // Flags are what a script says of itself in its first line: "#!lua flags=no-writes".
 type Flags uint8
 
