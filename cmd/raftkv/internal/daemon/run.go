@@ -210,6 +210,7 @@ func (d *daemon) nodeStatus() node.Status {
 	s.DataBytes, s.DataLimitBytes = memory.Used, memory.Limit()
 	s.Warnings = append(s.Warnings, d.limit.warnings()...)
 	s.Warnings = append(s.Warnings, d.backups.warnings(time.Now())...)
+	d.joiner.addTo(&s)
 	return s
 }
 
