@@ -9,7 +9,7 @@
 //	value, err := c.Get(ctx, "greeting")
 //
 // The examples in example_test.go run: appends that take effect once (Example), a lock
-// (ExampleClient_CompareAndSwap), a transaction (ExampleClient_Txn), all keys with a
+// (ExampleClient_Lock), a transaction (ExampleClient_Txn), all keys with a
 // prefix (ExampleClient_Scan) and their changes (ExampleClient_Watch).
 //
 // It promises that a write takes effect exactly once, however often it had to be sent,

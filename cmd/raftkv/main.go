@@ -23,6 +23,10 @@ func main() {
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
 		daemon.Prepare()
 	}
+	if len(os.Args) == 2 && os.Args[1] == lockGuardCommand {
+		runLockGuard()
+		os.Exit(0)
+	}
 	os.Exit(int(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)))
 }
 
@@ -48,9 +52,10 @@ func run(args []string, in io.Reader, out, errOut io.Writer) exitCode {
 	if !began {
 		code, err = exitUsage, unknownCommand(err)
 	}
-	if e, ok := err.(*exitError); !ok || e.Err != nil {
-		fmt.Fprint(errOut, asError(errOut, fmt.Sprintf("raftkv: %v\n", err)))
+	if e, ok := err.(*exitError); ok && e.Err == nil {
+		return code // reported already, or the status of another program
 	}
+	fmt.Fprint(errOut, asError(errOut, fmt.Sprintf("raftkv: %v\n", err)))
 	if code == exitUsage {
 		fmt.Fprintf(errOut, "Run '%s --help' for usage.\n", strings.TrimSpace(cmd.CommandPath()))
 	}

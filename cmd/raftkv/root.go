@@ -39,6 +39,7 @@ func newRoot() *cobra.Command {
 		inGroup(groupData, newIncr()),
 		inGroup(groupData, newCas()),
 		inGroup(groupData, newTxn()),
+		inGroup(groupData, newLock()),
 		inGroup(groupData, newScan()),
 		inGroup(groupData, newWatch()),
 		inGroup(groupData, newExists()),
