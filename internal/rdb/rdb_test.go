@@ -121,11 +121,51 @@ func TestEveryTruncationAndChangedByteIsReported(t *testing.T) {
 			t.Fatalf("a change of byte %d went unnoticed", i)
 		}
 	}
-	if _, err := readAll(append(file, "*1\r\n"...)); !errors.Is(err, ErrDamaged) {
+	if _, err := readAll(append(file, "*1\r\n"...)); !errors.Is(err, ErrAOF) {
 		t.Errorf("an append-only file: %v", err)
 	}
-	if _, err := readAll([]byte("REDIS0015")); !errors.Is(err, ErrVersion) {
-		t.Errorf("a newer version: %v", err)
+	if _, err := readAll([]byte("REDIS0080")); !errors.Is(err, ErrVersion) {
+		t.Errorf("Valkey's version in Redis's header: %v", err)
+	}
+}
+
+// sealed returns a file with one string, then body, and a correct checksum.
+func sealed(header, body string) []byte {
+	b := []byte(header + "\x00\x01k\x01v" + body + "\xff")
+	return binary.LittleEndian.AppendUint64(b, checksum(0, b))
+}
+
+func TestNewerVersionsAreReadAsFarAsTheirTypesAreKnown(t *testing.T) {
+	for _, header := range []string{"REDIS0015", "REDIS0079", "VALKEY081"} {
+		if records, err := readAll(sealed(header, "")); err != nil || len(records) != 1 {
+			t.Errorf("%s: %d records, %v", header, len(records), err)
+		}
+	}
+	if v, err := ParsePayload(seal([]byte("\x00\x01v"), 15), 100); err != nil || string(v.Elements[0]) != "v" {
+		t.Errorf("a payload of version 15: %q, %v", v.Elements, err)
+	}
+}
+
+func TestUnsupportedEncodingsAreNamed(t *testing.T) {
+	for _, tc := range []struct{ header, body, want string }{
+		{"REDIS0003", "\x09\x03old\x00", `in key "old": unsupported RDB data: a hash in the zipmap encoding`},
+		{"REDIS0008", "\x06\x01m", "Redis 4.0 release candidate"},
+		{"REDIS0010", "\xf6\x81", "FUNCTION FLUSH"},
+		{"REDIS0012", "\x16\x01h", "start Redis 7.4 or newer"},
+		{"REDIS0012", "\x17\x01h", "start Redis 7.4 or newer"},
+		{"REDIS0015", "\xf2\x81", "hash templates"},
+		{"REDIS0015", "\x1e\x01h" + strings.Repeat("x", 3*blockBytes), "hash templates"},
+		{"REDIS0016", "\x30\x03new", `in key "new": unsupported RDB data: type 48 of RDB version 16`},
+		{"VALKEY081", "\x18\x03new", "type 24 of RDB version 81"},
+	} {
+		file := sealed(tc.header, tc.body)
+		if _, err := readAll(file); !errors.Is(err, ErrUnsupported) || !strings.Contains(err.Error(), tc.want) {
+			t.Errorf("%s %.10q: %v, want %s", tc.header, tc.body, err, tc.want)
+		}
+		file[len(file)-1]++
+		if _, err := readAll(file); tc.header != "REDIS0003" && !errors.Is(err, ErrChecksum) {
+			t.Errorf("%s %.10q with a wrong checksum: %v", tc.header, tc.body, err)
+		}
 	}
 }
 

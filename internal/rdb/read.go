@@ -52,7 +52,11 @@ func (m *Metadata) Read(r io.Reader, yield func(*Record) error) error {
 	for d.err == nil && d.next(m) {
 	}
 	d.trailer()
-	switch offset := d.base + int64(d.pos); {
+	offset := d.base + int64(d.pos)
+	if stopped == nil && errors.Is(d.err, ErrUnsupported) {
+		d.confirmUnsupported()
+	}
+	switch {
 	case d.err == nil || stopped != nil:
 		return stopped
 	case d.Key != nil:
@@ -67,8 +71,8 @@ func (d *decoder) header() {
 	version, err := strconv.Atoi(string(bytes.TrimPrefix(bytes.TrimPrefix(head, []byte("REDIS")), []byte("VALKEY"))))
 	if !IsFile(head) || err != nil {
 		d.damaged("%q is not an RDB header", head)
-	} else if !knownVersion(version) || (head[0] == 'V') != (version == versionValkey9) {
-		d.fail(fmt.Errorf("%w %d: the newest known are %d (Redis 8.8) and %d (Valkey 9)", ErrVersion, version, versionRedis88, versionValkey9))
+	} else if !readableVersion(version) || (head[0] == 'V') != (version >= versionValkey9) {
+		d.fail(fmt.Errorf("%w: the header %q is neither Redis's nor Valkey's", ErrVersion, head))
 	}
 	d.version = version
 }
@@ -93,21 +97,26 @@ func (d *decoder) next(m *Metadata) bool {
 	case opSlotSizes:
 		d.skipLengths(3)
 	case opProperty:
-		if name, value := string(d.string()), d.string(); name == "repl-stream-db" {
-			db, _ := strconv.Atoi(string(value))
+		switch name, value := string(d.string()), string(d.string()); name {
+		case "repl-stream-db":
+			db, _ := strconv.Atoi(value)
 			m.StreamDB = max(db, 0)
+		case "aof-base", "aof-preamble":
+			if value == "1" {
+				d.fail(ErrAOF)
+			}
 		}
 	case opModuleData: // a module's own state, which belongs to no key
 		if name := d.module(); len(m.Modules) < maxModules && !slices.Contains(m.Modules, name) {
 			m.Modules = append(m.Modules, name)
 		}
-	case opKeyMetadata:
-		d.fail(errors.New("module metadata on keys and slot imports are not supported"))
 	case opFunction:
 		d.add(Function, d.string())
 		d.finish()
 	default:
-		d.Key = d.string()
+		if op < opLowest {
+			d.Key = d.string()
+		}
 		d.value(op)
 		d.finish()
 	}
@@ -121,8 +130,25 @@ func (d *decoder) trailer() {
 			d.fail(fmt.Errorf("%w: the file is damaged", ErrChecksum))
 		}
 	}
-	if d.has(1) {
-		d.damaged("data follows the end marker; if this is an append-only file, start Redis on it and run SAVE")
+	switch {
+	case !d.has(1):
+	case d.buf[d.pos] == '*': // a command
+		d.fail(ErrAOF)
+	default:
+		d.damaged("data follows the end marker")
+	}
+}
+
+// confirmUnsupported skips to the checksum, because damage can look like an unknown encoding.
+func (d *decoder) confirmUnsupported() {
+	const sumBytes = 8
+	unsupported := d.err
+	for d.err = nil; d.has(sumBytes + 1); {
+		d.pos = len(d.buf) - sumBytes
+	}
+	d.trailer()
+	if d.version < versionChecksum || d.err == nil {
+		d.err = unsupported
 	}
 }
 
@@ -185,7 +211,7 @@ func openPayload(payload []byte, limit int) *decoder {
 		return d
 	}
 	d.buf, d.limit, d.version = payload[:end], limit, int(binary.LittleEndian.Uint16(payload[end:]))
-	if !knownVersion(d.version) {
+	if !readableVersion(d.version) {
 		d.fail(fmt.Errorf("%w %d", ErrVersion, d.version))
 	}
 	return d

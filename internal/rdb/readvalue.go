@@ -122,8 +122,9 @@ func (d *decoder) textScore() float64 {
 }
 
 func (d *decoder) value(encoding uint64) {
-	if valkey := d.version == versionValkey9; valkey && encoding > typeHashValkeyTTL || !valkey && encoding == typeHashValkeyTTL {
-		d.damaged("unknown value type %d in version %d", encoding, d.version)
+	if err := unreadable(encoding, d.version); err != nil {
+		d.fail(err)
+		return
 	}
 	switch encoding {
 	case typeString:
@@ -177,8 +178,6 @@ func (d *decoder) value(encoding uint64) {
 	case typeArray:
 		d.Kind, d.Feature = Unsupported, "the array type"
 		d.skipArray()
-	default:
-		d.damaged("unknown value type %d", encoding)
 	}
 }
 

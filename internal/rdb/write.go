@@ -95,6 +95,20 @@ func (v *Value) Payload() []byte {
 	return seal(v.appendBody(append(b, encoding), encoding), version)
 }
 
+// PayloadForValkey converts the Payload of a hash with field TTLs, which Valkey 9 encodes differently.
+// It returns nil for any other payload.
+func PayloadForValkey(payload []byte) []byte {
+	if len(payload) == 0 || payload[0] != typeHashTTL {
+		return nil
+	}
+	v, err := ParsePayload(payload, maxString)
+	if err != nil || v.FieldExpiry == nil {
+		return nil
+	}
+	b := append(make([]byte, 0, v.payloadBound()), typeHashValkeyTTL)
+	return seal(v.appendBody(b, typeHashValkeyTTL), versionValkey9)
+}
+
 // payloadBound returns an upper bound of the size of Payload, so that a large one is allocated once.
 func (v *Value) payloadBound() int {
 	const (

@@ -87,6 +87,9 @@ func (r *Request) withPayload(op statemachine.Op, key, payload []byte) string {
 	if err == nil && v.Feature == "" {
 		payload = v.Payload()
 	}
+	if e, ok := errors.AsType[*rdb.UnsupportedError](err); ok {
+		v.Feature, err = e.Feature, nil
+	}
 	switch {
 	case errors.Is(err, rdb.ErrChecksum) || errors.Is(err, rdb.ErrVersion):
 		return errPayloadFooter
