@@ -73,7 +73,7 @@ var arrows = map[string][]string{
 	"config":                 {},
 	"resp":                   {},
 	"client":                 {"internal/prefix", "resp"},
-	"server/resp":            {"internal/sys", "internal/jsonvalue", "server/resp/internal/command", "server/feed", "server/access", "server/script", "node", "statemachine", "resp", "raft"},
+	"server/resp":            {"internal/sys", "internal/hashslot", "internal/rdb", "internal/jsonvalue", "server/resp/internal/command", "server/feed", "server/access", "server/script", "node", "statemachine", "resp", "raft"},
 	"server/script":          {"resp", "server/script/lua"},
 	"server/script/lua":      {},
 	"server/resp/resptest":   {"server/feed", "server/access", "node", "raft", "resp", "server/resp", "statemachine"},
@@ -106,6 +106,7 @@ var arrows = map[string][]string{
 	"internal/jsonvalue":     {"internal/rdb", "statemachine"},
 	"internal/rdb":           {},
 	"internal/prefix":        {},
+	"internal/hashslot":      {},
 	"internal/pemfile":       {},
 	"internal/testenv":       {},
 

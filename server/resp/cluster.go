@@ -1,12 +1,12 @@
 package resp
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/raftkv/raftkv/internal/hashslot"
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/resp/internal/command"
@@ -30,7 +30,7 @@ func clusterCommands(*Server) []row {
 				Cost: "O(n) in the members", Summary: "Describe the cluster"}, answer: clusterInfo},
 			{Spec: command.Spec{Name: "keyslot", Arity: 3, Flags: command.Local | command.Loading, Since: "3.0.0",
 				Cost: "O(n) in the key", Syntax: "key", Summary: "Get the hash slot of a key"},
-				answer: func(_ *Server, w *wire.Writer, args [][]byte) { w.Int(int64(slotOf(args[2]))) }},
+				answer: func(_ *Server, w *wire.Writer, args [][]byte) { w.Int(int64(hashslot.Of(string(args[2])))) }},
 			{Spec: command.Spec{Name: "myid", Arity: 2, Flags: command.Local | command.Loading, Since: "3.0.0", Cost: "O(1)",
 				Summary: "Get this node's id"},
 				answer: func(s *Server, w *wire.Writer, _ [][]byte) { w.BulkString(clusterID(s.backend.Status().ID)) }},
@@ -43,28 +43,6 @@ func clusterCommands(*Server) []row {
 				answer: clusterSlots},
 		}},
 	}
-}
-
-// slotOf is the hash slot of Redis Cluster: CRC16 of the key, or of what stands
-// between its first { and the next }.
-func slotOf(key []byte) int {
-	if i := bytes.IndexByte(key, '{'); i >= 0 {
-		if n := bytes.IndexByte(key[i+1:], '}'); n > 0 {
-			key = key[i+1 : i+1+n]
-		}
-	}
-	crc := uint16(0)
-	for _, c := range key {
-		crc ^= uint16(c) << 8
-		for range 8 {
-			if crc&0x8000 != 0 {
-				crc = crc<<1 ^ 0x1021
-			} else {
-				crc <<= 1
-			}
-		}
-	}
-	return int(crc) % hashSlots
 }
 
 // clusterEnabled is what INFO and CLUSTER INFO say: the commands of a cluster are there.
@@ -89,7 +67,7 @@ func joined(addr string) string {
 }
 
 // hashSlots of a cluster: all of them are the one shard's.
-const hashSlots = 16384
+const hashSlots = hashslot.Count
 
 // clusterID makes 40 hexadecimal digits of a node's id, which clients expect.
 func clusterID(id string) string {
@@ -265,7 +243,7 @@ func (c *conn) moved(cmd *row, args [][]byte) (text string, ok bool) {
 	}
 	slot := 0
 	cmd.EachKey(args, func(i int, _ command.KeyUse) bool {
-		slot = slotOf(args[i])
+		slot = hashslot.Of(string(args[i]))
 		return false
 	})
 	return fmt.Sprintf("MOVED %d %s", slot, joined(m.Client)), true

@@ -6,8 +6,10 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/internal/rdb"
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/resp/internal/command"
@@ -138,7 +140,7 @@ func (m *keyMove) run(addr string, db []byte, keys []dumpedKey) string {
 	if m.credentials != nil {
 		setup = slices.Insert(setup, 0, append([][]byte{[]byte("AUTH")}, m.credentials...))
 	}
-	if text := m.exchange(setup, func(int) {}); text != "" {
+	if text := m.exchange(setup, func(int, wire.Value) bool { return false }); text != "" {
 		return text
 	}
 	for attempt := 1; ; attempt++ {
@@ -205,12 +207,29 @@ func (m *keyMove) restore(keys []dumpedKey) (restored []dumpedKey, text string) 
 			requests[i] = append(requests[i], []byte("REPLACE"))
 		}
 	}
-	text = m.exchange(requests, func(i int) { restored = append(restored, keys[i]) })
-	return restored, text
+	var again []dumpedKey // in Valkey's encoding, in case the target refuses Redis's for that reason
+	text = m.exchange(requests, func(i int, reply wire.Value) bool {
+		key := keys[i]
+		if reply.Kind != wire.KindError {
+			restored = append(restored, key)
+		} else if strings.HasPrefix(reply.Text(), "ERR") {
+			if key.payload = rdb.PayloadForValkey(key.payload); key.payload != nil {
+				again = append(again, key)
+				return true
+			}
+		}
+		return false
+	})
+	if len(again) == 0 || strings.HasPrefix(text, "IOERR") {
+		return restored, text
+	}
+	more, failure := m.restore(again)
+	return append(restored, more...), cmp.Or(text, failure)
 }
 
-// exchange sends requests to the target, and calls confirmed for each that it answers with OK.
-func (m *keyMove) exchange(requests [][][]byte, confirmed func(i int)) (text string) {
+// exchange sends requests to the target, and calls answered for each that it answers with OK or an error.
+// It returns the first error, except those for which answered reports that it will retry.
+func (m *keyMove) exchange(requests [][][]byte, answered func(i int, reply wire.Value) (retries bool)) (text string) {
 	sent := 0
 	for i := range requests {
 		for ; sent < min(len(requests), i+migrateWindow); sent++ {
@@ -222,13 +241,12 @@ func (m *keyMove) exchange(requests [][][]byte, confirmed func(i int)) (text str
 			}
 		}
 		m.target.SetDeadline(time.Now().Add(m.timeout))
-		switch v, err := m.replies.Read(); {
-		case err == nil && v.Kind == wire.KindError:
-			text = cmp.Or(text, "ERR Target instance replied with error: "+v.Text())
-		case err != nil || v.Text() != "OK":
+		v, err := m.replies.Read()
+		if err != nil || v.Kind != wire.KindError && v.Text() != "OK" {
 			return "IOERR error or timeout reading to target instance"
-		default:
-			confirmed(i)
+		}
+		if retries := answered(i, v); v.Kind == wire.KindError && !retries {
+			text = cmp.Or(text, "ERR Target instance replied with error: "+v.Text())
 		}
 	}
 	return text
