@@ -24,6 +24,8 @@ import (
 
 var errSkipFormat = usageError(errors.New("--skip applies only to JSON lines"))
 
+const skipUnsupportedHelp = "leave out and list keys whose values the cluster cannot hold, such as module types"
+
 func newLoad() *cobra.Command {
 	var f clientFlags
 	var skip int64
@@ -34,8 +36,8 @@ func newLoad() *cobra.Command {
 		Short: "Load keys from a backup, a Redis RDB file or JSON lines",
 		Long: "load writes the keys of FILE or standard input into the cluster, each atomically and exactly once. Existing keys are\n" +
 			"overwritten and expired keys are left out. Collections may have any size. The format is detected.\n\n" +
-			"A backup or an RDB file of Redis 5 to 8.8 or Valkey 9 is checked first: if it is damaged or the cluster cannot hold it, nothing\n" +
-			"is written.\n\n" +
+			"A backup or an RDB file of Redis or Valkey is checked first: if it is damaged or the cluster cannot hold it, nothing is\n" +
+			"written. An append-only file is refused, with the commands that convert it.\n\n" +
 			"JSON lines, as dump writes them, have these fields:\n\n" +
 			"  key, value                  text; other bytes in base64 as key_base64, value_base64\n" +
 			"  db                          the database; without it, that of --db\n" +
@@ -49,6 +51,9 @@ func newLoad() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if skip < 0 {
 				return usageError(fmt.Errorf("skip %d is negative", skip))
+			}
+			if err := refuseAOFPath(cmd.Flags().Arg(0)); err != nil {
+				return err
 			}
 			if arg := cmp.Or(cmd.Flags().Arg(0), "-"); source.selects(arg) {
 				if skip != 0 {
@@ -76,13 +81,15 @@ func newLoad() *cobra.Command {
 				case (rdb.IsFile(head) || backup.IsFile(head)) && skip != 0:
 					return errSkipFormat
 				case rdb.IsFile(head):
-					return loadFile(ctx, cmd, &f, in, regular, rdbReader(cmd.ErrOrStderr()), o)
+					return loadFile(ctx, cmd, &f, in, regular, rdbReader(cmd.ErrOrStderr(), name), o)
+				case isCommandLog(head):
+					return aofOf(name).refusal()
 				case backup.IsFile(head), strings.HasSuffix(name, backup.Ext) && !bytes.HasPrefix(head, []byte("{")):
 					return loadFile(ctx, cmd, &f, in, regular, readBackup, o)
 				case strings.HasSuffix(name, ".rdb") && !bytes.HasPrefix(head, []byte("{")):
 					return fmt.Errorf("%s is not an RDB file: it is empty, compressed or damaged", name)
 				case o != loadOptions{}:
-					return usageError(errors.New("--dry-run, --match and --missing do not apply to JSON lines"))
+					return usageError(errors.New("--dry-run, --match, --missing and --skip-unsupported do not apply to JSON lines"))
 				}
 				l := loader{clients: newDBClients(*f.config), name: name, size: size, meter: newMeter(cmd.ErrOrStderr())}
 				defer l.clients.close()
@@ -93,6 +100,7 @@ func newLoad() *cobra.Command {
 	cmd.Flags().Int64Var(&skip, "skip", 0, "number of JSON lines to skip")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only check the file and report what it holds")
 	cmd.Flags().BoolVar(&o.missing, "missing", false, "leave existing keys alone")
+	cmd.Flags().BoolVar(&o.skipUnsupported, "skip-unsupported", false, skipUnsupportedHelp)
 	cmd.Flags().StringVar(&o.match, "match", "", "only keys that match this `glob`")
 	source.add(cmd)
 	return f.add(cmd)

@@ -34,7 +34,10 @@ func (l *loader) store(ctx context.Context, c *client.Client, it loadItem) error
 func writeRecord(ctx context.Context, cfg client.Config, r *rdb.Record) error {
 	cluster := bulk.NewCluster(ctx, cfg)
 	defer cluster.Close()
-	_, err := writeRecords(cluster, func(yield func(*rdb.Record) error) error { return yield(r) }, false)
+	if err := bulk.RemoveLeftovers(cluster, bulk.Key{DB: r.DB, Name: string(r.Key)}); err != nil {
+		return err
+	}
+	_, err := writeRecords(ctx, cluster, func(yield func(*rdb.Record) error) error { return yield(r) }, false)
 	return err
 }
 

@@ -15,13 +15,12 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/raftkv/internal/bulk"
 	"github.com/raftkv/raftkv/internal/rdb"
-	"github.com/raftkv/raftkv/statemachine"
 )
 
 // loadOptions are the flags of load for inputs other than JSON lines.
 type loadOptions struct {
-	dryRun, missing bool
-	match           string
+	dryRun, missing, skipUnsupported bool
+	match                            string
 }
 
 // loadFile loads a file in the format of read. in reads it from its start; file is nil unless it is a regular file.
@@ -47,11 +46,14 @@ func loadFile(ctx context.Context, cmd *cobra.Command, f *clientFlags, in io.Rea
 }
 
 // rdbReader returns rdb.Read with a warning, after the first pass, about data that is left out.
-func rdbReader(warnings io.Writer) func(io.Reader, func(*rdb.Record) error) error {
+func rdbReader(warnings io.Writer, path string) func(io.Reader, func(*rdb.Record) error) error {
 	warned := false
 	return func(in io.Reader, yield func(*rdb.Record) error) error {
 		var meta rdb.Metadata
 		err := meta.Read(in, yield)
+		if errors.Is(err, rdb.ErrAOF) {
+			return aofOf(path).refusal()
+		}
 		if text := meta.Warning(); err == nil && text != "" && !warned {
 			newMeter(warnings).clear()
 			fmt.Fprintln(warnings, "warning:", text)
@@ -77,17 +79,20 @@ func interruptible(ctx context.Context, in io.Reader) *bufio.Reader {
 func loadRecords(ctx context.Context, cmd *cobra.Command, f *clientFlags, src rdb.Source, o loadOptions) error {
 	cluster := bulk.NewCluster(ctx, *f.config)
 	defer cluster.Close()
-	s := selection{ctx: ctx, src: src, db: f.database(), match: []byte(o.match), now: time.Now().UnixMilli(), meter: newMeter(cmd.ErrOrStderr())}
-	report, err := bulk.Check(cluster, s.records, false)
+	s := selection{ctx: ctx, src: src, keys: f.selection(o.match), now: time.Now().UnixMilli(), meter: newMeter(cmd.ErrOrStderr())}
+	plan, err := bulk.Check(cluster, s.records, bulk.Options{DryRun: o.dryRun, Missing: o.missing, SkipUnsupported: o.skipUnsupported})
 	if err != nil {
 		return loadFailed(ctx, err, "nothing was written")
 	}
-	result := loadResult{Report: report, Expired: s.expired}
+	report := &plan.Report
+	result := loadResult{Report: report, Expired: s.expired, Kept: plan.Existing}
 	if !o.dryRun && report.Err() == nil {
 		s.total = report.Keys
-		if result.Kept, err = writeRecords(cluster, s.records, o.missing); err != nil {
-			return loadFailed(ctx, err, "only some keys are loaded; it is safe to run the command again")
+		kept, err := writeRecords(ctx, cluster, plan.Writes(s.records), o.missing)
+		if err != nil {
+			return fmt.Errorf("%w; only some keys are loaded; it is safe to run the command again", err)
 		}
+		result.Kept += kept
 		result.Loaded = report.Keys - result.Kept
 	}
 	switch {
@@ -102,23 +107,33 @@ func loadRecords(ctx context.Context, cmd *cobra.Command, f *clientFlags, src rd
 	return errors.Join(report.Err(), err)
 }
 
-func writeRecords(cluster *bulk.Cluster, src rdb.Source, missing bool) (kept int64, err error) {
+// writeRecords returns how many keys it left alone because of missing. It deletes an unfinished value, also after an interrupt.
+func writeRecords(ctx context.Context, cluster *bulk.Cluster, src rdb.Source, missing bool) (kept int64, err error) {
+	var cleanup error
 	w, err := bulk.NewWriter(cluster)
-	if err != nil {
-		return 0, err
+	if err == nil {
+		w.Missing = missing
+		if err = src(w.Put); err == nil {
+			err = w.Flush()
+		}
+		cleanup = w.Close()
+		kept = w.Kept
 	}
-	defer w.Close()
-	w.Missing = missing
-	if err := src(w.Put); err != nil {
-		return 0, err
+	if err != nil && ctx.Err() != nil {
+		err = exitWith(exitInterrupted, errors.New("interrupted"))
 	}
-	err = w.Flush()
-	return w.Kept, err
+	if cleanup != nil {
+		err = fmt.Errorf("%w; %v", err, cleanup)
+	}
+	return kept, err
 }
 
 func loadFailed(ctx context.Context, err error, state string) error {
 	if ctx.Err() != nil {
 		return exitWith(exitInterrupted, errors.New("interrupted; "+state))
+	}
+	if errors.As(err, new(aofError)) { // its last line is a command
+		return err
 	}
 	return fmt.Errorf("%w; %s", err, state)
 }
@@ -127,8 +142,7 @@ func loadFailed(ctx context.Context, err error, state string) error {
 type selection struct {
 	ctx     context.Context
 	src     rdb.Source
-	db      dbFlag
-	match   []byte
+	keys    bulk.Selection
 	now     int64 // Unix milliseconds; fixed, so that both passes select the same keys
 	meter   *meter
 	total   int64 // selected keys; 0 during the first pass
@@ -143,7 +157,7 @@ func (s *selection) records(yield func(*rdb.Record) error) error {
 		switch {
 		case s.ctx.Err() != nil:
 			return s.ctx.Err()
-		case s.db.excludes(r), len(s.match) > 0 && (r.Kind == rdb.Function || !statemachine.MatchGlob(s.match, string(r.Key))):
+		case !s.keys.HasRecord(r):
 			return nil
 		case r.ExpireAt != 0 && r.ExpireAt <= s.now:
 			if !r.More {
@@ -156,6 +170,12 @@ func (s *selection) records(yield func(*rdb.Record) error) error {
 		}
 		return yield(r)
 	})
+}
+
+// selection returns the keys that --db and a glob choose.
+func (f *clientFlags) selection(match string) bulk.Selection {
+	db := f.database()
+	return bulk.Selection{OneDB: db.given, DB: db.number, Match: match}
 }
 
 // excludes reports whether a database was chosen and the record is not one of its keys.
@@ -184,6 +204,9 @@ func (r loadResult) describe(w io.Writer) {
 }
 
 func (r loadResult) notes(w io.Writer) {
+	for _, key := range r.Skipped {
+		fmt.Fprintln(w, key)
+	}
 	if r.Functions > 0 {
 		fmt.Fprintf(w, "function libraries: %d\n", r.Functions)
 	}

@@ -154,7 +154,7 @@ func TestModuleDataIsReportedOnce(t *testing.T) {
 	id, _ := base64.URLEncoding.DecodeString("scdtype00AA=") // nine characters of name, ten bits of version
 	aux := "\xf7\x81" + string(id) + "\x02\x02\x05\x03idx\x00"
 	var warnings strings.Builder
-	read := rdbReader(&warnings)
+	read := rdbReader(&warnings, "")
 	for range 2 {
 		if err := read(strings.NewReader("REDIS0009"+aux+aux+"\xff"+strings.Repeat("\x00", 8)), nil); err != nil {
 			t.Fatal(err)

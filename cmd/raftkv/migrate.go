@@ -37,13 +37,24 @@ func newMigrate() *cobra.Command {
 			"status 0; until then nothing else may write to the cluster. It never writes to Redis.\n\n" +
 			"If it is interrupted, run it again: it resumes without applying anything twice. Where replication is forbidden\n" +
 			"it copies by SCAN, and writes must pause for longer. Use rediss:// for TLS and redis://USER@HOST for an ACL user.\n" +
-			"It needs space for one RDB file in $TMPDIR.",
-		Example: "  raftkv migrate redis://10.0.0.5 --dry-run\n  raftkv migrate rediss://redis.example.com:6380 --source-password-file redis.pw",
-		Args:    cobra.ExactArgs(1),
+			"It needs space for the source's RDB files in $TMPDIR.\n\n" +
+			"For a Redis Cluster give any node: migrate follows every primary. For a source behind Sentinel give a Sentinel and\n" +
+			"--master-name. With --db or --match only those keys are migrated, and the cluster's other keys are left alone.",
+		Example: "  raftkv migrate redis://10.0.0.5 --dry-run\n  raftkv migrate rediss://redis.example.com:6380 --source-password-file redis.pw\n" +
+			"  raftkv migrate redis://10.0.0.9:26379 --master-name mymaster --db 2",
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if cfg.Source, err = source.server(args[0]); err != nil {
 				return usageError(err)
 			}
+			if source.sentinelPasswordFile != "" {
+				p, err := password.Read(source.sentinelPasswordFile)
+				if err != nil {
+					return usageError(fmt.Errorf("--sentinel-password-file: %w", err))
+				}
+				cfg.SentinelPassword = p.Clean
+			}
+			cfg.MasterName = source.masterName
 			if !cfg.Finish && !cfg.DryRun {
 				cfg.Enter = enterPresses(cmd.InOrStdin())
 			}
@@ -52,9 +63,13 @@ func newMigrate() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&cfg.DryRun, "dry-run", false, "only check that the cluster can hold the data")
-	flags.BoolVar(&cfg.Replace, "replace", false, "delete all keys and functions in the cluster and start over")
+	flags.BoolVar(&cfg.Replace, "replace", false, "delete the cluster's keys and functions, or only the keys of --db and --match, and start over")
 	flags.BoolVar(&cfg.Scan, "scan", false, "copy by SCAN instead of attaching as a replica")
 	flags.BoolVar(&cfg.Finish, "finish", false, "writes to Redis have stopped: finish without waiting for Enter")
+	flags.StringVar(&cfg.Selection.Match, "match", "", "only keys that match this `glob`")
+	flags.BoolVar(&cfg.SkipUnsupported, "skip-unsupported", false, skipUnsupportedHelp)
+	flags.StringVar(&source.masterName, "master-name", "", "the source is a Sentinel: migrate the master with this `name`")
+	flags.StringVar(&source.sentinelPasswordFile, "sentinel-password-file", "", "`file` with the Sentinel's password; default none, else that of Redis")
 	flags.StringVar(&source.passwordFile, "source-password-file", "", "`file` with the Redis password; default the one in the URL, else $"+redisPasswordEnv)
 	flags.StringVar(&source.caCert, "source-cacert", "", "`file` of the CAs that verify Redis; implies TLS; default the system's")
 	flags.StringVar(&source.cert, "source-cert", "", "`file` of the client certificate for Redis; implies TLS")
@@ -68,18 +83,27 @@ func runMigration(cmd *cobra.Command, f *clientFlags, cfg migrate.Config) error 
 	var result migrate.Result
 	var failure error
 	err := f.stream(cmd, func(ctx context.Context, _ *client.Client) error {
-		if cfg.Target = *f.config; cfg.Target.DB != 0 || cmd.Flags().Changed("db") {
-			return usageError(errors.New("migrate copies all databases; omit --db and the number in --endpoints"))
+		// Unlike for load, a number in a URL selects nothing: $RAFTKV_ENDPOINTS must not silently leave data behind.
+		if cfg.Target = *f.config; cfg.Target.DB != 0 && !f.db.given {
+			return usageError(errors.New("omit the database number in --endpoints; --db migrates a single database"))
 		}
+		cfg.Selection.OneDB, cfg.Selection.DB = f.db.given, f.db.number
 		if result, failure = migrate.Run(ctx, cfg); interrupted(ctx, failure) {
 			return exitWith(exitInterrupted, errors.New("interrupted; run the command again, without --replace, to resume"))
 		}
 		return failure
 	})
 	progress.clear()
+	if err == nil && f.output != outJSON {
+		for _, key := range result.Skipped {
+			fmt.Fprintln(cmd.OutOrStdout(), key)
+		}
+	}
 	switch {
-	case migrate.IsSourceError(failure): // without the advice about the cluster's flags
+	case migrate.IsDialError(failure):
 		return fmt.Errorf("%w; check the URL (rediss:// for TLS) and the --source-* flags", failure)
+	case migrate.IsSourceError(failure): // without the advice about the cluster's flags
+		return failure
 	case err != nil:
 	case f.output == outJSON:
 		err = printJSON(cmd.OutOrStdout(), result)
@@ -109,7 +133,10 @@ func enterPresses(in io.Reader) <-chan struct{} {
 const redisPasswordEnv = "REDISCLI_AUTH"
 
 // sourceFlags say how to connect to Redis.
-type sourceFlags struct{ passwordFile, caCert, cert, key string }
+type sourceFlags struct {
+	passwordFile, caCert, cert, key  string
+	masterName, sentinelPasswordFile string
+}
 
 func (f sourceFlags) server(address string) (s bulk.Server, err error) {
 	if !strings.Contains(address, "://") {
@@ -122,11 +149,15 @@ func (f sourceFlags) server(address string) (s bulk.Server, err error) {
 	case u.Scheme != "redis" && u.Scheme != "rediss":
 		return s, errors.New("the source must begin with redis:// or rediss://")
 	case u.Path != "" && u.Path != "/" && u.Path != "/0":
-		return s, errors.New("migrate copies all databases; remove the number from the URL")
+		return s, errors.New("remove the number from the URL; --db migrates a single database")
+	}
+	port := "6379"
+	if f.masterName != "" {
+		port = "26379"
 	}
 	given, _ := u.User.Password()
 	s = bulk.Server{
-		Addr: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "6379")), User: u.User.Username(), Password: cmp.Or(given, os.Getenv(redisPasswordEnv)),
+		Addr: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)), User: u.User.Username(), Password: cmp.Or(given, os.Getenv(redisPasswordEnv)),
 		Timeout: time.Minute, // as Redis's repl-timeout
 	}
 	if f.passwordFile != "" {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+
+	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 // writes are templates of commands. A word that ends in # is a key, V a value, N a small
@@ -74,4 +76,9 @@ func (s *server) fill(seed uint64) {
 	s.must("XREADGROUP", "GROUP", "g", "c", "STREAMS", "large-stream", ">")
 	s.must("XDEL", "large-stream", "7")
 	s.must("XGROUP", "CREATE", "empty-stream", "g", "0", "MKSTREAM")
+}
+
+// save writes dump.rdb, once the snapshot for an earlier replica has ended.
+func (s *server) save() {
+	testenv.Eventually(s.t, "SAVE", func() bool { return s.Do("SAVE").Text() == "OK" })
 }

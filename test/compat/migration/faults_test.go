@@ -42,11 +42,9 @@ func TestCommandAboveALimitDoesNotStopTheMigration(t *testing.T) {
 func TestEvictedKeysAreCopiedAgain(t *testing.T) {
 	node, redis := emptyCluster(t), startRedis(t, "redis-7.0", t.TempDir())
 	m := startMigration(t, redis).await("verified and in sync")
-	var used int
-	_, info, _ := strings.Cut(node.must("INFO", "memory").Text(), "used_memory:")
-	fmt.Sscan(info, &used)
+	used := node.used()
 	redis.must("SET", "victim", strings.Repeat("x", 4<<20), "EX", "80000")
-	redis.must("WAIT", "1", "0")
+	awaitReplay(node, redis)
 	node.must("CONFIG", "SET", "maxmemory", fmt.Sprint(used+2<<20), "maxmemory-policy", "volatile-ttl")
 	testenv.Eventually(t, "eviction", func() bool { return node.must("EXISTS", "victim").Int == 0 })
 	node.must("CONFIG", "SET", "maxmemory", "0", "maxmemory-policy", "noeviction")
@@ -83,7 +81,7 @@ func TestReceivedChangesOutliveTheSource(t *testing.T) {
 	node, redis := emptyCluster(t), startRedis(t, "redis-7.0", t.TempDir())
 	m := startMigration(t, redis).await("verified and in sync")
 	redis.must("SET", "first", "v")
-	redis.must("WAIT", "1", "0")
+	awaitReplay(node, redis)
 	m.pause()
 	redis.must("CONFIG", "SET", "requirepass", "unknown to the tool")
 	redis.must("CLIENT", "KILL", "TYPE", "normal")

@@ -68,17 +68,11 @@ func TestDataThatWillNotFitIsRefused(t *testing.T) {
 	redis.fill(9)
 	redis.must("DEBUG", "POPULATE", "20000")
 	redis.must("SAVE")
-	used := func() (n int) {
-		node.must("DBSIZE") // a linearizable read: the node has applied what was written through others
-		_, rest, _ := strings.Cut(node.must("INFO", "memory").Text(), "used_memory:")
-		fmt.Sscan(rest, &n)
-		return n
-	}
-	file, base := filepath.Join(redis.dir, "dump.rdb"), used()
+	file, base := filepath.Join(redis.dir, "dump.rdb"), node.used()
 	raftkv(t, 0, "loaded", "load", file)
-	size := used() - base
+	size := node.used() - base
 	defer node.Do("CONFIG", "SET", "maxmemory", "0")
-	node.must("CONFIG", "SET", "maxmemory", fmt.Sprint(base+size*11/10))
+	node.must("CONFIG", "SET", "maxmemory", fmt.Sprint(base+size*13/10))
 	raftkv(t, 0, "no problems", "load", file, "--dry-run") // it only overwrites
 	node.must("FLUSHALL")
 	node.must("FUNCTION", "FLUSH")
@@ -132,5 +126,22 @@ func TestRedisCLISavesAnRDBFile(t *testing.T) {
 	tenant.must("AUTH", "tenant", "secret")
 	if got := tenant.Do("SYNC").Text(); !strings.HasPrefix(got, "NOPERM") {
 		t.Errorf("SYNC without access to all keys: %q", got)
+	}
+}
+
+func TestMigrateCommandMovesFieldTTLs(t *testing.T) {
+	for version, moves := range map[string]bool{"redis-7.0": false, "redis-7.4": true, "valkey-9": true} {
+		node, target := emptyCluster(t), startRedis(t, version, t.TempDir())
+		node.must("SET", "plain", "v")
+		node.must("HSET", "h", "a", "1", "b", "2")
+		node.must("HPEXPIREAT", "h", "4000000000000", "FIELDS", "1", "a")
+		host, port, _ := net.SplitHostPort(target.addr)
+		reply := node.Do("MIGRATE", host, port, "", "0", "30000", "KEYS", "h", "plain").Text()
+		if left := node.must("DBSIZE").Int; (reply == "OK") != moves || (left == 0) != moves || target.must("GET", "plain").Text() != "v" {
+			t.Fatalf("%s: %s; %d keys are left", version, reply, left)
+		}
+		if got := flatten(target.Do("HPEXPIRETIME", "h", "FIELDS", "2", "a", "b")); moves && got != `"" "4000000000000" "-1" ` {
+			t.Errorf("%s: the expiry times are %s", version, got)
+		}
 	}
 }

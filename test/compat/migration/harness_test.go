@@ -51,6 +51,7 @@ type server struct {
 	t         *testing.T
 	addr, dir string
 	version   string
+	process   *os.Process
 }
 
 func dial(t *testing.T, addr string) *server {
@@ -68,6 +69,29 @@ func (s *server) must(args ...string) resp.Value {
 
 func (s *server) has(command string) bool {
 	return s.must("COMMAND", "INFO", command).Array[0].Kind != resp.KindNull
+}
+
+// info returns a numeric field of INFO.
+func (s *server) info(field string) (n int) {
+	s.t.Helper()
+	_, rest, _ := strings.Cut(s.must("INFO", "all").Text(), "\n"+field+":")
+	if _, err := fmt.Sscan(rest, &n); err != nil {
+		s.t.Fatalf("INFO field %s: %v", field, err)
+	}
+	return n
+}
+
+// used returns the size of a node's data.
+func (s *server) used() int {
+	s.t.Helper()
+	s.must("DBSIZE") // a linearizable read: the node has applied what was written through others
+	return s.info("used_memory")
+}
+
+// limit sets a node's maxmemory and policy until the test ends.
+func (s *server) limit(bytes int, policy string) {
+	s.must("CONFIG", "SET", "maxmemory", fmt.Sprint(bytes), "maxmemory-policy", policy)
+	s.t.Cleanup(func() { s.Do("CONFIG", "SET", "maxmemory", "0", "maxmemory-policy", "noeviction") })
 }
 
 // emptyCluster returns a connection to the flushed cluster.
@@ -117,8 +141,7 @@ func awaitServer(t *testing.T, addr string) *server {
 // versions are Debian's Redis 7.0, and those that .ci/run installs from conda-forge.
 var versions = []string{"redis-6.2", "redis-7.0", "redis-7.4", "redis-8.8", "valkey-9"}
 
-// startRedis starts a server that loads dump.rdb from dir, if that exists.
-func startRedis(t *testing.T, version, dir string, args ...string) *server {
+func serverPath(t *testing.T, version string) string {
 	product, _, _ := strings.Cut(version, "-")
 	path := product + "-server"
 	if cache, _ := os.UserCacheDir(); version != "redis-7.0" {
@@ -127,15 +150,22 @@ func startRedis(t *testing.T, version, dir string, args ...string) *server {
 	if _, err := exec.LookPath(path); err != nil {
 		testenv.Unavailable(t, err.Error())
 	}
+	return path
+}
+
+// startRedis starts a server that loads dump.rdb from dir, if that exists.
+func startRedis(t *testing.T, version, dir string, args ...string) *server {
+	path := serverPath(t, version)
 	if version != "redis-6.2" {
 		args = append(args, "--enable-debug-command", "yes")
 	}
 	addr, host, port := freeAddr(t)
-	background(t, exec.Command(path, append([]string{
+	cmd := exec.Command(path, append([]string{
 		"--bind", host, "--port", port, "--dir", dir, "--save", "", "--repl-diskless-sync-delay", "0", "--sanitize-dump-payload", "yes",
-	}, args...)...))
+	}, args...)...)
+	background(t, cmd)
 	s := awaitServer(t, addr)
-	s.dir, s.version = dir, version
+	s.dir, s.version, s.process = dir, version, cmd.Process
 	return s
 }
 
@@ -161,7 +191,13 @@ func raftkv(t *testing.T, status int, want string, args ...string) {
 // requireEqual exports the cluster into a new Redis and compares that with the original.
 func requireEqual(t *testing.T, original *server) {
 	t.Helper()
-	dir, version := t.TempDir(), original.version
+	requireSame(t, original, exported(t, original.version))
+}
+
+// exported returns a new server with the cluster's data.
+func exported(t *testing.T, version string) *server {
+	t.Helper()
+	dir := t.TempDir()
 	format := "rdb"
 	if version == "valkey-9" {
 		format = "rdb-valkey"
@@ -170,33 +206,42 @@ func requireEqual(t *testing.T, original *server) {
 	if version == "redis-6.2" { // it cannot read stream counters
 		version = "redis-7.0"
 	}
-	requireSame(t, original, startRedis(t, version, dir))
+	return startRedis(t, version, dir)
 }
 
 // requireSame compares DEBUG DIGEST, and what that leaves out: expiry times, consumer groups and functions.
 func requireSame(t *testing.T, a, b *server) {
 	t.Helper()
-	same := func(args ...string) {
-		t.Helper()
-		if x, y := flatten(a.Do(args...)), flatten(b.Do(args...)); x != y {
-			t.Fatalf("%q differs:\n%.3000s\n%.3000s", args, x, y)
-		}
-	}
 	for _, db := range []string{"15", "1", "0"} {
-		same("SELECT", db)
-		for _, key := range a.must("KEYS", "*").Array {
-			same("DEBUG", "DIGEST-VALUE", key.Text())
-			if a.version == b.version {
-				same("PEXPIRETIME", key.Text())
-				if a.has("HPEXPIRETIME") {
-					same("HPEXPIRETIME", key.Text(), "FIELDS", "1", "n")
-				}
-				same("XINFO", "STREAM", key.Text(), "FULL", "COUNT", "0")
+		sameReply(t, a, b, "SELECT", db)
+		requireSameKeys(t, a, b, "*")
+	}
+	if sameReply(t, a, b, "DEBUG", "DIGEST"); a.version == b.version {
+		sameReply(t, a, b, "FUNCTION", "LIST", "WITHCODE")
+	}
+}
+
+// requireSameKeys compares the keys of a that match a pattern in the selected database, and returns their number.
+func requireSameKeys(t *testing.T, a, b *server, pattern string) int {
+	t.Helper()
+	keys, fieldTTLs := a.must("KEYS", pattern).Array, a.has("HPEXPIRETIME")
+	for _, key := range keys {
+		sameReply(t, a, b, "DEBUG", "DIGEST-VALUE", key.Text())
+		if a.version == b.version {
+			sameReply(t, a, b, "PEXPIRETIME", key.Text())
+			if fieldTTLs {
+				sameReply(t, a, b, "HPEXPIRETIME", key.Text(), "FIELDS", "1", "n")
 			}
+			sameReply(t, a, b, "XINFO", "STREAM", key.Text(), "FULL", "COUNT", "0")
 		}
 	}
-	if same("DEBUG", "DIGEST"); a.version == b.version {
-		same("FUNCTION", "LIST", "WITHCODE")
+	return len(keys)
+}
+
+func sameReply(t *testing.T, a, b *server, args ...string) {
+	t.Helper()
+	if x, y := flatten(a.Do(args...)), flatten(b.Do(args...)); x != y {
+		t.Fatalf("%q differs:\n%.3000s\n%.3000s", args, x, y)
 	}
 }
 

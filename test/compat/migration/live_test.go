@@ -1,6 +1,8 @@
 package migration
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -24,8 +26,8 @@ type migrator struct {
 	log   string
 }
 
-func startMigration(t *testing.T, redis *server) *migrator {
-	m := &migrator{Cmd: tool(t.Context(), "migrate", "redis://"+redis.addr), t: t, log: filepath.Join(t.TempDir(), "log")}
+func startMigration(t *testing.T, redis *server, flags ...string) *migrator {
+	m := &migrator{Cmd: tool(t.Context(), append([]string{"migrate", "redis://" + redis.addr}, flags...)...), t: t, log: filepath.Join(t.TempDir(), "log")}
 	log, err := os.Create(m.log)
 	if err != nil {
 		t.Fatal(err)
@@ -74,20 +76,54 @@ func (m *migrator) finish() {
 	}
 }
 
+// awaitReplay returns once the cluster has applied all that redis has done so far.
+func awaitReplay(node, redis *server) {
+	node.t.Helper()
+	offset := redis.info("master_repl_offset")
+	testenv.Eventually(node.t, "the replay", func() bool {
+		var checkpoint struct{ Shards []struct{ Offset int } }
+		err := json.Unmarshal(node.must("GET", "raftkv:migrate").Bytes, &checkpoint)
+		return err == nil && len(checkpoint.Shards) == 1 && checkpoint.Shards[0].Offset >= offset
+	})
+}
+
+func restartLeader(t *testing.T) {
+	t.Helper()
+	leader, _, err := nodes.Leader(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	leader.Kill()
+	if err := errors.Join(nodes.Start(leader), nodes.Ready(t.Context(), leader)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// keepDoing calls step in the background until the returned function is called or the test ends.
+func keepDoing(t *testing.T, step func()) (stop func()) {
+	var stopped atomic.Bool
+	var worker sync.WaitGroup
+	worker.Go(func() {
+		for !stopped.Load() {
+			step()
+		}
+	})
+	stop = func() {
+		stopped.Store(true)
+		worker.Wait()
+	}
+	t.Cleanup(stop)
+	return stop
+}
+
 func TestLiveMigrationSurvivesKills(t *testing.T) {
 	emptyCluster(t)
 	redis := startRedis(t, "redis-7.0", t.TempDir(), "--repl-backlog-size", "256mb")
 	redis.fill(1)
-	var stop atomic.Bool
-	var load sync.WaitGroup
-	defer load.Wait()
-	defer stop.Store(true)
-	writer := dial(t, redis.addr)
-	load.Go(func() {
-		for rng := rand.New(rand.NewPCG(2, 0)); !stop.Load(); {
-			writer.write(rng, 50)
-			writer.Do("WAIT", "2", "10") // paces the writes
-		}
+	writer, rng := dial(t, redis.addr), rand.New(rand.NewPCG(2, 0))
+	stop := keepDoing(t, func() {
+		writer.write(rng, 50)
+		writer.Do("WAIT", "9", "10") // paces the writes
 	})
 	m := startMigration(t, redis).await("copied")
 	runs := []*migrator{m}
@@ -95,26 +131,15 @@ func TestLiveMigrationSurvivesKills(t *testing.T) {
 		m.kill()
 		m = startMigration(t, redis).await("resuming")
 		runs = append(runs, m)
-		leader, _, err := nodes.Leader(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		leader.Kill()
-		if err := nodes.Start(leader); err != nil {
-			t.Fatal(err)
-		}
+		restartLeader(t)
 		m.await("verified and in sync")
-		if err := nodes.Ready(t.Context(), leader); err != nil {
-			t.Fatal(err)
-		}
 	}
 	next := startMigration(t, redis).await("verified and in sync")
 	m.await("another run has taken over")
 	redis.must("CLIENT", "KILL", "TYPE", "replica")
 	fmt.Fprintln(next.await("reconnecting").stdin)
 	next.await("still receives writes")
-	stop.Store(true)
-	load.Wait()
+	stop()
 	if err := next.await(" 0 keys copied again").Wait(); err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +161,7 @@ func TestMigrationFromOtherVersions(t *testing.T) {
 			m := startMigration(t, redis).await("verified and in sync")
 			redis.write(rng, 1000)
 			redis.Do("FUNCTION", "LOAD", library)
-			if redis.has("MSETEX") { // the cluster lacks it
+			if redis.has("MSETEX") {
 				redis.must("MSETEX", "2", "a", "1", "b", "2", "EX", "90000")
 			} else {
 				redis.must("SWAPDB", "0", "1")
@@ -154,7 +179,7 @@ func TestLagDoesNotLoseRenewedKeys(t *testing.T) {
 	for renewed := false; !renewed; {
 		m.Process.Signal(syscall.SIGCONT)
 		redis.must("SET", "session", "v", "PX", "700")
-		redis.must("WAIT", "1", "0")
+		awaitReplay(node, redis)
 		m.pause()
 		renewed = redis.must("EXPIRE", "session", "90000").Int == 1
 	}
@@ -198,8 +223,7 @@ func TestMigrationWithTLSAndPassword(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	redis := startRedis(t, "redis-7.0", dir, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", cert)
-	// The rules that docs/migration.md gives.
-	redis.must(strings.Fields("ACL SETUSER mover on >p@ss ~* +@read +@connection +@transaction +psync +replconf +info +time +function|list")...)
+	redis.addDocumentedUser()
 	redis.must("SET", "new", "v")
 	node.must("SET", "old", "v")
 	args := []string{"migrate", "--replace", "--finish", "--source-cacert", cert, "--source-cert", cert, "--source-key", key}

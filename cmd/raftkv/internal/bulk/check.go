@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/client"
 	"github.com/raftkv/raftkv/internal/rdb"
+	"github.com/raftkv/raftkv/server/script"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -32,8 +33,8 @@ func (l Limits) Accepts(args [][]byte) bool {
 	return len(args) <= maxArgs && totalLen(args) <= l.valueBytes
 }
 
-// refuses returns why the cluster cannot hold a record, or "".
-func (l Limits) refuses(r *rdb.Record) string {
+// Refuses returns why the cluster cannot hold a record, or "".
+func (l Limits) Refuses(r *rdb.Record) string {
 	tooLong := func(b []byte) bool { return len(b) > l.valueBytes }
 	if slices.ContainsFunc(r.Elements, tooLong) || slices.ContainsFunc(r.Entries, func(e rdb.Entry) bool { return slices.ContainsFunc(e.Fields, tooLong) }) {
 		return fmt.Sprintf("a string or element above %d bytes (limits.value_bytes)", l.valueBytes)
@@ -51,6 +52,19 @@ type Report struct {
 	WithTTL   int64            `json:"with_ttl"`
 	Functions int64            `json:"functions"`
 	Problems  []string         `json:"problems,omitempty"` // what the cluster cannot hold
+	Skipped   []Skipped        `json:"skipped,omitempty"`  // by Options.SkipUnsupported; the other fields do not count them
+
+	skippable bool // Options.SkipUnsupported would remove a problem
+}
+
+// Skipped is a key that is left out because the cluster cannot hold its value.
+type Skipped struct {
+	Key
+	Reason string `json:"reason"`
+}
+
+func (s Skipped) String() string {
+	return fmt.Sprintf("skipped key %q in database %d: %s", s.Name, s.DB, s.Reason)
 }
 
 // Err returns an error that lists the problems, or nil.
@@ -58,7 +72,52 @@ func (r *Report) Err() error {
 	if len(r.Problems) == 0 {
 		return nil
 	}
-	return fmt.Errorf("nothing was written, because the cluster cannot hold:\n  %s", strings.Join(r.Problems, "\n  "))
+	advice := ""
+	if r.skippable {
+		advice = "\n--skip-unsupported leaves out keys with such values, and lists them"
+	}
+	return fmt.Errorf("nothing was written, because the cluster cannot hold:\n  %s%s", strings.Join(r.Problems, "\n  "), advice)
+}
+
+// Options say how the data will be written.
+type Options struct {
+	DryRun          bool // it will not be: Check deletes no leftovers
+	Flushed         bool // all keys and functions are deleted first
+	Missing         bool // as Writer.Missing
+	InPlace         bool // as Writer.InPlace
+	SkipUnsupported bool // keys whose values the cluster cannot hold are left out
+}
+
+// Plan is the result of Check: a Report, and the keys that are not to be written.
+type Plan struct {
+	Report
+	Existing int64 // keys that Options.Missing leaves alone
+
+	left    []uint64 // a bit per key of the source: it stays as it is in the cluster
+	skipped map[Key]bool
+}
+
+func (p *Plan) leave(number int) {
+	for len(p.left) <= number/64 {
+		p.left = append(p.left, 0)
+	}
+	p.left[number/64] |= 1 << (number % 64)
+}
+
+// Writes returns the records that are to be written. Unless Options.InPlace was set, src must
+// yield the same keys in the same order as for Check.
+//
+// With Options.Missing, a key that existed during Check is not written even if it is gone by now:
+// an eviction must not bring its old value back.
+func (p *Plan) Writes(src rdb.Source) rdb.Source {
+	return func(yield func(*rdb.Record) error) error {
+		return numbered(src, func(n int, r *rdb.Record) error {
+			if n >= 0 && (n/64 < len(p.left) && p.left[n/64]&(1<<(n%64)) != 0 || p.skipped[Key{r.DB, string(r.Key)}]) {
+				return nil
+			}
+			return yield(r)
+		})
+	}
 }
 
 // feature is something in the data that a cluster may lack.
@@ -66,78 +125,131 @@ type feature struct {
 	probe    []string // a read that fails if the cluster lacks it; nil if it certainly does
 	examples []string
 	count    int64
-	last     int64 // number of the record counted last
+	last     Key // counted last
 }
 
-// checker builds a Report.
+// checker builds a Plan.
 type checker struct {
-	Report
-	limits   Limits
-	features map[string]*feature
-	longest  string // key
+	Plan
+	c           *Cluster
+	opts        Options
+	limits      Limits
+	features    map[string]*feature
+	libraries   []*script.Library
+	longest     string // key
+	forecast    forecast
+	reclaimable int64 // bytes of leftovers that a dry run has not deleted
 }
 
-// Check reads all of src, and reports whether the cluster can hold it. It writes nothing.
-// flushed says that the existing keys will be deleted first.
-func Check(c *Cluster, src rdb.Source, flushed bool) (*Report, error) {
+// Check reads all of src, and reports whether the cluster can hold it at every step of writing it.
+// It changes nothing, except that it deletes what earlier runs have left in staging keys.
+func Check(c *Cluster, src rdb.Source, opts Options) (*Plan, error) {
 	limits, err := c.limits()
 	if err != nil {
 		return nil, err
 	}
-	k := checker{Report: Report{Types: map[string]int64{}, Databases: map[int]int64{}}, limits: limits, features: map[string]*feature{}}
-	if err := src(k.add); err != nil {
-		return nil, err
-	}
-	if err := k.ask(c); err != nil || k.Problems != nil {
-		return &k.Report, err
-	}
-	return &k.Report, k.askMemory(c, src, flushed)
-}
-
-func (k *checker) add(r *rdb.Record) error {
-	const unusedKey = "raftkv:probe"
-	k.Bytes += int64(r.Size())
-	k.Memory += statemachine.Footprint(r)
-	if r.Kind == rdb.Function {
-		k.Functions++
-		header, _, _ := strings.Cut(string(r.Elements[0]), "\n")
-		k.needs([]byte(header), "function libraries", "FUNCTION", "LIST")
-		return nil
-	}
-	if !r.Continued {
-		k.Keys++
-		k.Bytes += int64(len(r.Key))
-		k.Types[r.Kind.String()]++
-		k.Databases[r.DB]++
-		if r.ExpireAt != 0 {
-			k.WithTTL++
+	k := &checker{c: c, opts: opts, limits: limits, features: map[string]*feature{}}
+	k.Types, k.Databases, k.skipped = map[string]int64{}, map[int]int64{}, map[Key]bool{}
+	k.forecast = forecast{c: c, plan: &k.Plan, opts: opts}
+	addPart := summarize(limits, k.addKey)
+	err = src(func(r *rdb.Record) error {
+		k.addRecord(r)
+		return addPart(r)
+	})
+	for _, step := range []func() error{k.forecast.flush, k.ask, k.askFunctions} {
+		if err == nil {
+			err = step()
 		}
 	}
-	if len(r.Key) > len(k.longest) {
-		k.longest = string(r.Key)
+	if err == nil && k.Problems == nil {
+		err = k.askMemory(src)
 	}
-	if reason := k.limits.refuses(r); reason != "" {
-		k.needs(r.Key, reason)
-	}
-	if r.FieldExpiry != nil {
-		k.needs(r.Key, "hash field TTLs", "HPTTL", unusedKey, "FIELDS", "1", "f")
-	}
-	if r.State != nil {
-		k.needs(r.Key, "imported streams, until every node is upgraded", "DUMP", unusedKey)
-	}
-	return nil
+	return &k.Plan, err
 }
 
-func (k *checker) needs(key []byte, name string, probe ...string) {
+func (k *checker) addRecord(r *rdb.Record) {
+	const unusedKey = "raftkv:probe"
+	if r.Kind == rdb.Function {
+		k.addLibrary(r)
+	}
+	if r.FieldExpiry != nil {
+		k.needs(Key{r.DB, string(r.Key)}, "hash field TTLs", "HPTTL", unusedKey, "FIELDS", "1", "f")
+	}
+	if r.State != nil {
+		k.needs(Key{r.DB, string(r.Key)}, "imported streams, until every node is upgraded", "DUMP", unusedKey)
+	}
+}
+
+func (k *checker) addLibrary(r *rdb.Record) {
+	k.Functions++
+	k.Bytes += int64(r.Size())
+	k.Memory += statemachine.Footprint(r)
+	lib, err := CompileLibrary(r)
+	if err != nil {
+		k.problem("%v", err)
+		return
+	}
+	k.libraries = append(k.libraries, lib)
+	k.needs(Key{Name: lib.Name}, "function libraries", "FUNCTION", "LIST")
+}
+
+// CompileLibrary loads a function library as FUNCTION LOAD does, without storing it.
+func CompileLibrary(r *rdb.Record) (*script.Library, error) {
+	lib, err := script.CompileLibrary(r.Elements[0])
+	if err != nil {
+		header, _, _ := strings.Cut(string(r.Elements[0]), "\n")
+		return nil, fmt.Errorf("the function library %.60q, which does not load: %w", header, err)
+	}
+	return lib, nil
+}
+
+func (k *checker) addKey(s summary) (err error) {
+	switch {
+	case s.unsupported != "" && k.opts.SkipUnsupported:
+		k.Skipped, k.skipped[s.Key] = append(k.Skipped, Skipped{s.Key, s.unsupported}), true
+		return nil
+	case s.unsupported != "":
+		k.needs(s.Key, s.unsupported)
+		k.skippable = true
+	}
+	k.Keys++
+	k.Bytes += s.bytes
+	k.Memory += s.footprint
+	k.Types[s.kind.String()]++
+	k.Databases[s.DB]++
+	if s.hasTTL {
+		k.WithTTL++
+	}
+	if len(s.Name) > len(k.longest) {
+		k.longest = s.Name
+	}
+	switch {
+	case !s.staged || k.opts.InPlace:
+	case k.opts.DryRun:
+		var usage int64
+		_, usage, err = leftovers(k.c, s.Key)
+		if usage > 0 {
+			k.reclaimable += s.footprint - s.growthOver(usage)
+		}
+	default:
+		err = RemoveLeftovers(k.c, s.Key)
+	}
+	if err == nil && k.opts.Missing {
+		err = k.forecast.add(s)
+	}
+	return err
+}
+
+func (k *checker) needs(key Key, name string, probe ...string) {
 	f := k.features[name]
 	if f == nil {
 		f = &feature{probe: probe}
 		k.features[name] = f
 	}
-	if number := k.Keys + k.Functions; f.last != number {
-		f.last = number
+	if f.count == 0 || f.last != key {
+		f.last = key
 		if f.count++; f.count <= 5 {
-			f.examples = append(f.examples, fmt.Sprintf("%.60q", key))
+			f.examples = append(f.examples, fmt.Sprintf("%.60q", key.Name))
 		}
 	}
 }
@@ -147,12 +259,12 @@ func (k *checker) problem(format string, args ...any) {
 }
 
 // ask compares what the data needs with what the cluster has.
-func (k *checker) ask(c *Cluster) (failure error) {
+func (k *checker) ask() (failure error) {
 	refused := func(db int, probe ...string) bool {
 		if failure != nil {
 			return false
 		}
-		_, err := single(c.Run(db, new(Pipeline).Add(probe...)))
+		_, err := single(k.c.Run(db, new(Pipeline).Add(probe...)))
 		e, ok := errors.AsType[*client.ReplyError](err)
 		if !ok {
 			failure = err
@@ -175,51 +287,31 @@ func (k *checker) ask(c *Cluster) (failure error) {
 	return failure
 }
 
-// askMemory compares the estimated size of the data with the cluster's free memory.
-func (k *checker) askMemory(c *Cluster, src rdb.Source, flushed bool) error {
-	replies, err := c.Run(0, new(Pipeline).Add("INFO", "memory"))
-	if err != nil {
-		return err
+// askFunctions looks for function names that another library of the cluster has. With Options.Missing such a library is left out.
+func (k *checker) askFunctions() error {
+	if len(k.libraries) == 0 || k.opts.Missing {
+		return nil
 	}
-	info := ParseInfo(replies[0])
-	limit, free, need := info.Int("maxmemory"), info.Int("maxmemory"), k.Memory
-	if !flushed && need <= limit {
-		if free -= info.Int("used_memory"); need > free {
-			need, err = memoryOfNewKeys(c, src)
+	owners := map[string]string{} // library by function
+	if !k.opts.Flushed {
+		replies, err := k.c.Run(0, new(Pipeline).Add("FUNCTION", "LIST"))
+		if err != nil {
+			return err
 		}
-	}
-	if limit > 0 && need > max(free, 0) {
-		k.problem("about %.1f MiB of data, with %.1f MiB available below maxmemory", float64(need)/(1<<20), float64(free)/(1<<20))
-	}
-	return err
-}
-
-// memoryOfNewKeys estimates the size of the keys that the cluster lacks. The others
-// are taken to keep their size, as when an interrupted load is repeated.
-func memoryOfNewKeys(c *Cluster, src rdb.Source) (total int64, err error) {
-	var p Pipeline
-	var sizes []int64
-	db := 0
-	flush := func() error {
-		replies, err := c.Run(db, &p)
-		for i, exists := range replies {
-			if exists.Int == 0 {
-				total += sizes[i]
+		for _, lib := range replies[0].Array {
+			for _, f := range Field(lib, "functions").Array {
+				owners[strings.ToLower(Field(f, "name").Text())] = Field(lib, "library_name").Text()
 			}
 		}
-		p, sizes = Pipeline{}, sizes[:0]
-		return err
 	}
-	err = src(func(r *rdb.Record) (err error) {
-		if r.DB != db || len(sizes) == batchCommands {
-			err = flush()
+	for _, lib := range k.libraries {
+		maps.DeleteFunc(owners, func(_, owner string) bool { return strings.EqualFold(owner, lib.Name) })
+		for _, f := range lib.Functions {
+			if owner := owners[strings.ToLower(f.Name)]; owner != "" {
+				k.problem("the function library %q, whose function %q exists in library %q", lib.Name, f.Name, owner)
+			}
+			owners[strings.ToLower(f.Name)] = lib.Name
 		}
-		p.Add("EXISTS", string(r.Key))
-		db, sizes = r.DB, append(sizes, statemachine.Footprint(r))
-		return err
-	})
-	if err == nil {
-		err = flush()
 	}
-	return total, err
+	return nil
 }

@@ -24,6 +24,8 @@ type Cluster struct {
 	conn *Conn
 	next int    // endpoint to dial
 	id   string // of the cluster that answered first
+
+	connections int // made so far
 }
 
 // NewCluster returns a Cluster that works until ctx ends. It retries a request for cfg.Timeout.
@@ -119,5 +121,6 @@ func (c *Cluster) connect() (err error) {
 		return fmt.Errorf("%s does not belong to the cluster", s.Addr)
 	}
 	c.id = id.Text()
+	c.connections++
 	return nil
 }

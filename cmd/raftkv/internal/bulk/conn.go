@@ -11,6 +11,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"math"
 	"net"
@@ -157,6 +158,19 @@ func FirstError(replies ...resp.Value) error {
 		}
 	}
 	return nil
+}
+
+// isReply reports whether err is an error reply, rather than a failure to get one.
+func isReply(err error) bool { return errors.As(err, new(*client.ReplyError)) }
+
+// Field returns a value of a map, which RESP2 sends as an array of names and values.
+func Field(v resp.Value, name string) resp.Value {
+	for i := 0; i+1 < len(v.Array); i += 2 {
+		if v.Array[i].Text() == name {
+			return v.Array[i+1]
+		}
+	}
+	return resp.Value{}
 }
 
 // Info is a reply of INFO, by field.

@@ -6,28 +6,26 @@ import (
 	"strconv"
 
 	"github.com/raftkv/raftkv/internal/rdb"
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/statemachine"
-)
-
-const (
-	// stagingSeconds is the TTL of an unfinished value, so that a killed writer leaves
-	// nothing behind. A writer that stalls for so long has already lost its session.
-	stagingSeconds = "7200"
-	// stagingPrefix is how much of a key's name its staging key repeats, to match the same ACL patterns.
-	stagingPrefix = 200
 )
 
 // Put writes a record. The parts of a value must be put one after the other.
 // Clients see a key's old value or all of the new one: a value that does not fit
 // into one transaction is built under a staging key and then renamed.
 func (w *Writer) Put(r *rdb.Record) error {
-	if reason := w.limits.refuses(r); reason != "" {
+	if reason := w.limits.Refuses(r); reason != "" {
 		return fmt.Errorf("the cluster cannot hold key %.80q: %s", r.Key, reason)
 	}
-	size := r.Size()
-	w.Reserve(len(r.Key) + size)
+	large := needsStaging(r)
+	if large && w.Missing && w.keeps(r) {
+		return w.err
+	}
+	w.Reserve(len(r.Key) + r.Size())
 	w.use(r.DB)
-	large := r.Continued || r.More || size > batchBytes || commands(r) > min(batchCommands, batchBytes/(1+len(r.Key)))
+	if w.Missing {
+		w.batch.footprint += statemachine.Footprint(r)
+	}
 	switch {
 	case r.Kind == rdb.Function && w.Missing:
 		w.addText(optional, "FUNCTION", "LOAD", string(r.Elements[0]))
@@ -35,16 +33,42 @@ func (w *Writer) Put(r *rdb.Record) error {
 		w.addText(required, "FUNCTION", "LOAD", "REPLACE", string(r.Elements[0]))
 	case r.Kind == rdb.String:
 		w.putString(r)
-	case large || w.Missing:
+	case w.Missing || large && !w.InPlace:
 		w.putStaged(r, large)
 	default:
-		w.addText(required, "DEL", string(r.Key))
-		build(r.Key, &r.Value, func(args ...[]byte) { w.add(required, args...) })
-		if r.ExpireAt != 0 {
-			w.add(required, []byte("PEXPIREAT"), r.Key, decimal(r.ExpireAt))
-		}
+		w.putInPlace(r, large)
 	}
 	return w.err
+}
+
+// keeps reports whether a record belongs to a key that existed at its first part.
+func (w *Writer) keeps(r *rdb.Record) bool {
+	if !r.Continued && w.Flush() == nil {
+		var exists resp.Value
+		exists, w.err = single(w.cluster.Run(r.DB, new(Pipeline).Add("EXISTS", string(r.Key))))
+		if w.keeping = exists.Int == 1; w.keeping {
+			w.Kept++
+		}
+	}
+	return w.keeping || w.err != nil
+}
+
+func (w *Writer) putInPlace(r *rdb.Record, large bool) {
+	if !r.Continued {
+		w.addText(required, "DEL", string(r.Key))
+		if large { // a transaction frees what it deletes only at its end
+			w.send()
+		}
+	}
+	build(r.Key, &r.Value, func(args ...[]byte) {
+		if large {
+			w.Reserve(totalLen(args))
+		}
+		w.Command(r.DB, args...)
+	})
+	if r.ExpireAt != 0 && !r.More {
+		w.Command(r.DB, []byte("PEXPIREAT"), r.Key, decimal(r.ExpireAt))
+	}
 }
 
 // commands estimates the work of building a collection, in small commands.
@@ -78,11 +102,14 @@ func (w *Writer) putString(r *rdb.Record) {
 
 func (w *Writer) putStaged(r *rdb.Record, large bool) {
 	key := string(r.Key)
-	staging := key[:min(len(key), stagingPrefix)] + ":raftkv-staging:" + w.session
-	protect := func() { w.addText(suspends, "EXPIRE", staging, stagingSeconds) }
+	staging, ttl := stagingPrefix(key)+w.session, strconv.Itoa(stagingSeconds)
+	protect := func() { w.addText(suspends, "EXPIRE", staging, ttl) }
 	resume := func() {
 		w.use(r.DB)
-		w.addText(resumes, "EXPIRE", staging, stagingSeconds)
+		w.addText(resumes, "EXPIRE", staging, ttl)
+	}
+	if large {
+		w.staging = Key{r.DB, staging}
 	}
 	if r.Continued {
 		resume()
@@ -118,15 +145,18 @@ func (w *Writer) putStaged(r *rdb.Record, large bool) {
 	if w.Missing {
 		w.addText(conditional, "RENAMENX", staging, key)
 		w.addText(required, "DEL", staging)
+	} else {
+		w.addText(renames, "RENAME", staging, key)
+	}
+	if !large || w.Flush() != nil {
 		return
 	}
+	w.staging, w.staged = Key{}, false
 	// A new value that has expired replaces the old one too, but one that was evicted must not. Only the results
 	// tell them apart.
-	w.addText(renames, "RENAME", staging, key)
-	if w.Flush() == nil && w.expired {
+	if w.expired {
 		w.expired = false
-		w.use(r.DB)
-		w.addText(required, "DEL", key)
+		w.Command(r.DB, []byte("DEL"), r.Key)
 	}
 }
 
@@ -134,7 +164,7 @@ func (w *Writer) putStaged(r *rdb.Record, large bool) {
 func (w *Writer) PutStreamState(db int, key []byte, s *rdb.StreamState) error {
 	buildStreamState(key, s, func(args ...[]byte) {
 		w.Reserve(totalLen(args))
-		w.Command(db, false, args...)
+		w.Command(db, args...)
 	})
 	return w.err
 }

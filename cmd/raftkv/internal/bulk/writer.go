@@ -22,8 +22,12 @@ const (
 //
 // The caller may use the Cluster only between Flush and the next write.
 type Writer struct {
-	// Missing makes Put leave existing keys alone.
+	// Missing makes Put leave existing keys alone. The Writer then also stops before
+	// the cluster reaches maxmemory, and when it begins to evict.
 	Missing bool
+	// InPlace makes Put delete a large collection and build the new one under its own name. That
+	// needs no memory for a second copy, but clients can see the unfinished value.
+	InPlace bool
 	// Trailer, if set, returns a command for database 0 that ends each transaction.
 	Trailer func() []string
 	// Kept counts the keys that Missing left alone. It is valid after Flush.
@@ -33,27 +37,34 @@ type Writer struct {
 	limits  Limits
 	session string
 	seq     int64
+	guard   memoryGuard
+	staging Key  // holds an unfinished value, if it has a name
+	keeping bool // the value whose parts are being put is not written
 	staged  bool // the result of the last step that suspends
 	expired bool // a step that renames found no staging key
 
 	batch   batch
 	pairs   resp.Writer // arguments of an MSET that is not in the batch yet
 	nPairs  int
-	pending chan error // outcome of the transaction in flight; nil if there is none
+	sent    *batch     // in flight; nil if there is none
+	pending chan error // its outcome
 	err     error
 }
 
 // batch is one transaction.
 type batch struct {
 	Pipeline
-	steps []step
-	db    int
+	steps     []step
+	db        int
+	footprint int64        // of its records, if the Writer is guarded
+	results   []resp.Value // one per step, once it is applied; nil if they are lost
 }
 
 // step says how to interpret one result of a transaction.
 type step struct {
 	name, key string
 	role      role
+	done      func(resp.Value) // may be nil
 }
 
 type role uint8
@@ -67,7 +78,7 @@ const (
 	renames                 // "no such key" means that the staged value has expired
 )
 
-var errStagingLost = errors.New("the unfinished value was evicted or deleted; check maxmemory")
+var errStagingLost = errors.New("the unfinished value was evicted, or deleted by another load of the same key; check maxmemory")
 
 // NewWriter opens a session.
 func NewWriter(c *Cluster) (*Writer, error) {
@@ -88,22 +99,30 @@ func (w *Writer) Session() string { return w.session }
 // Limits returns the cluster's size limits.
 func (w *Writer) Limits() Limits { return w.limits }
 
-// Close drops unsent commands and closes the session.
-func (w *Writer) Close() {
-	if w.wait(); w.cluster.conn != nil {
+// Close drops unsent commands, closes the session and deletes an unfinished value.
+// The error says that such a value remains.
+func (w *Writer) Close() error {
+	if w.wait(); w.staging.Name != "" {
+		return w.removeStaged()
+	}
+	if w.cluster.conn != nil {
 		w.cluster.conn.Do("SESSION", "CLOSE", w.session) // otherwise it expires
 	}
+	return nil
 }
 
-// Command adds a command to the current transaction, and never sends it. With
-// mayFail, an error in its result is ignored.
-func (w *Writer) Command(db int, mayFail bool, args ...[]byte) {
+// Command adds a command to the current transaction, and never sends it.
+func (w *Writer) Command(db int, args ...[]byte) {
 	w.use(db)
-	if mayFail {
-		w.add(optional, args...)
-	} else {
-		w.add(required, args...)
-	}
+	w.add(required, args...)
+}
+
+// Try is Command for a command that may fail. A later call of a Writer method, at the latest Flush,
+// calls done with its result, or with an error reply if that was lost in a failover. done must not use the Writer.
+func (w *Writer) Try(db int, done func(resp.Value), args ...[]byte) {
+	w.use(db)
+	w.add(optional, args...)
+	w.batch.steps[len(w.batch.steps)-1].done = done
 }
 
 // Reserve sends the current transaction unless so many more bytes fit into it.
@@ -172,8 +191,21 @@ func (w *Writer) endPairs() {
 }
 
 func (w *Writer) wait() {
-	if w.pending != nil {
-		w.err, w.pending = <-w.pending, nil
+	b := w.sent
+	if b == nil {
+		return
+	}
+	if w.err, w.sent = <-w.pending, nil; w.err != nil {
+		return
+	}
+	for i, s := range b.steps {
+		switch {
+		case s.done == nil:
+		case b.results == nil:
+			s.done(resp.Value{Kind: resp.KindError})
+		default:
+			s.done(b.results[i])
+		}
 	}
 }
 
@@ -191,11 +223,16 @@ func (w *Writer) send() {
 	w.seq++
 	b.Add("EXEC", "ONCE", w.session, strconv.FormatInt(w.seq, 10))
 	done := make(chan error, 1)
-	w.pending = done
-	go func() { done <- w.exec(&b) }() // owns the cluster, Kept, staged and expired until wait returns
+	w.sent, w.pending = &b, done
+	go func() { done <- w.exec(&b) }() // owns b, the cluster, guard, Kept, staged and expired until wait returns
 }
 
 func (w *Writer) exec(b *batch) error {
+	if w.Missing {
+		if err := w.guard.admit(w.cluster, b.footprint); err != nil {
+			return err
+		}
+	}
 	replies, err := w.cluster.Run(0, &b.Pipeline)
 	if errors.Is(err, client.ErrNoLeader) {
 		return fmt.Errorf("last transaction: %w: %v", client.ErrUnknown, err)
@@ -216,6 +253,7 @@ func (w *Writer) exec(b *batch) error {
 	if len(results.Array) != len(b.steps) {
 		return fmt.Errorf("a transaction of %d commands has %d results", len(b.steps), len(results.Array))
 	}
+	b.results = results.Array
 	for i, v := range results.Array {
 		switch s := b.steps[i]; {
 		case s.role == optional:

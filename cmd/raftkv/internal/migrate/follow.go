@@ -3,8 +3,6 @@ package migrate
 import (
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/raftkv/raftkv/cmd/raftkv/internal/bulk"
@@ -14,6 +12,11 @@ const (
 	pollInterval = 50 * time.Millisecond
 	// quietPeriod is how long the source must be without writes before the migration finishes.
 	quietPeriod = time.Second
+	// clockTolerance is how far the clocks of the source and the cluster may differ.
+	clockTolerance = time.Second
+	// copyPause is how many times its duration a round of copying stale keys is followed by a pause,
+	// because DUMP blocks the source.
+	copyPause = 4
 	// drainTimeout is how long the replication stream is still received after the source has failed.
 	drainTimeout = 2 * time.Second
 	// Dirty keys are verified at dirtyBatch, which bounds the work left when writes stop.
@@ -28,13 +31,11 @@ func (m *migration) follow() error {
 		return err
 	}
 	m.lastWrite = time.Now()
+	var nextCopy time.Time
 	for warned := false; ; {
-		asked, start, finishing := time.Now(), m.at.Offset, m.finishing()
-		info, err := ask(m.source, 0, "INFO", "replication")
+		asked, finishing := time.Now(), m.finishing()
+		lag, err := m.catchUpAll()
 		if err != nil {
-			return err
-		}
-		if err := m.catchUp(bulk.ParseInfo(info)); err != nil {
 			return err
 		}
 		quiet := asked.Sub(m.lastWrite) >= quietPeriod
@@ -42,7 +43,11 @@ func (m *migration) follow() error {
 		case !m.verified:
 			err = m.verifyAll()
 		case len(m.dirty) >= dirtyBatch || finishing && quiet && len(m.dirty) > 0:
-			err = m.verifyDirty()
+			err = m.verifyKeys(m.dirty)
+		case len(m.stale) > 0 && asked.After(nextCopy):
+			began := time.Now()
+			err = m.verifyKeys(m.stale)
+			nextCopy = time.Now().Add(max(copyPause*time.Since(began), pollInterval))
 		case finishing && quiet:
 			if err = m.checkEvictions(); err == nil && m.verified {
 				return nil
@@ -50,10 +55,16 @@ func (m *migration) follow() error {
 		case finishing && !warned && m.lastWrite.After(asked):
 			m.Event("Redis still receives writes; waiting until they stop")
 			warned = true
+		case !finishing && !m.prompted && len(m.stale) > 0:
+			m.prompt(fmt.Sprintf("verified, except for %d keys that keep changing and wait for a new copy", len(m.stale)))
 		case !finishing && !m.prompted:
 			m.prompt("verified and in sync")
 		default:
-			m.Status("in sync: lag %d bytes, %d ms; %d commands replayed", m.at.Offset-start, time.Since(asked).Milliseconds(), m.Replayed)
+			state := "in sync"
+			if len(m.stale) > 0 {
+				state = fmt.Sprintf("behind: %d keys wait for a new copy", len(m.stale))
+			}
+			m.Status("%s: lag %d bytes, %d ms; %d commands replayed", state, lag, time.Since(asked).Milliseconds(), m.Replayed)
 			time.Sleep(pollInterval - time.Since(asked))
 		}
 		if err != nil {
@@ -64,10 +75,14 @@ func (m *migration) follow() error {
 
 // drain applies the changes that were received before the source failed. It may never send them again.
 func (m *migration) drain() error {
-	defer time.AfterFunc(drainTimeout, m.replica.conn.Close).Stop()
-	for args := range m.replica.commands {
-		if m.replica.gap || m.replay(args) != nil {
-			break
+	for _, sh := range m.shards {
+		defer time.AfterFunc(drainTimeout, sh.replica.conn.Close).Stop()
+	}
+	for _, sh := range m.shards {
+		for args := range sh.replica.commands {
+			if sh.replica.gap || m.replay(sh, args) != nil {
+				break
+			}
 		}
 	}
 	return m.writer.Flush()
@@ -84,143 +99,56 @@ func (m *migration) learnCommands() error {
 	return err
 }
 
-// catchUp applies the stream up to the offset in a reply of INFO replication, and no further.
-func (m *migration) catchUp(info bulk.Info) error {
-	if info["master_replid"] != m.at.History || info["master_link_status"] == "down" {
-		return fromSource(errors.New("its replication id changed, or it lost its own primary"))
+// catchUpAll applies what every shard has done so far, and returns how many bytes that was.
+func (m *migration) catchUpAll() (lag int64, err error) {
+	for _, sh := range m.shards {
+		info, err := ask(sh.source, 0, "INFO", "replication")
+		if err != nil {
+			return 0, err
+		}
+		start := sh.at.Offset
+		if err := m.advance(sh, bulk.ParseInfo(info)); err != nil {
+			return 0, err
+		}
+		lag += sh.at.Offset - start
 	}
-	offset, start := info.Int("master_repl_offset"), m.at.Offset
-	for m.at.Offset < offset {
-		args, ok := <-m.replica.commands
+	if lag == 0 {
+		return 0, nil
+	}
+	return lag, m.writer.Flush()
+}
+
+// catchUp applies a shard's stream up to the offset in a reply of INFO replication, and no further.
+func (m *migration) catchUp(sh *shard, info bulk.Info) error {
+	start := sh.at.Offset
+	if err := m.advance(sh, info); err != nil || sh.at.Offset == start {
+		return err
+	}
+	return m.writer.Flush()
+}
+
+// advance is catchUp without waiting for the cluster.
+func (m *migration) advance(sh *shard, info bulk.Info) error {
+	if err := m.requireCurrent(sh.source, info); err != nil {
+		return err
+	}
+	if info["master_replid"] != sh.at.History {
+		return fromSource(errors.New("its replication id changed"))
+	}
+	for offset := info.Int("master_repl_offset"); sh.at.Offset < offset; {
+		args, ok := <-sh.replica.commands
 		if !ok {
-			return m.replica.err
+			return sh.replica.err
 		}
 		m.lastContact = time.Now()
-		if err := m.replay(args); err != nil {
-			m.replica.gap = true
+		if err := m.replay(sh, args); err != nil {
+			sh.replica.gap = true
 			return err
 		}
-		if lag := offset - m.at.Offset; lag > 1<<20 {
+		if lag := offset - sh.at.Offset; lag > 1<<20 {
 			m.Status("catching up: lag %d MiB", lag>>20)
 		}
 	}
-	if m.lastContact = time.Now(); m.at.Offset == start {
-		return nil
-	}
-	if err := m.writer.Flush(); err != nil {
-		return err
-	}
-	m.replica.applied.Store(m.at.Offset)
+	m.lastContact = time.Now()
 	return nil
-}
-
-// replay adds one command to the writer's transaction and advances the checkpoint that ends it.
-func (m *migration) replay(args [][]byte) (err error) {
-	size := wireSize(args)
-	if err := m.writer.Reserve(size); err != nil {
-		return err
-	}
-	switch name := strings.ToLower(string(args[0])); name {
-	case "ping", "replconf", "multi", "exec", "publish", "spublish", "script":
-	case "select":
-		m.at.DB, err = strconv.Atoi(string(args[len(args)-1]))
-	default:
-		err = m.replayWrite(name, args)
-	}
-	if err == nil {
-		m.at.Offset += int64(size)
-	}
-	return err
-}
-
-func (m *migration) replayWrite(name string, args [][]byte) error {
-	m.Replayed++
-	// Redis sends these by itself when keys and fields expire.
-	if name != "del" && name != "unlink" && name != "hdel" {
-		m.lastWrite = m.lastContact
-	}
-	if !m.known[name] || !m.writer.Limits().Accepts(args) || strings.HasPrefix(name, "eval") {
-		return m.copyLater(args)
-	}
-	if name == "swapdb" {
-		m.writer.Command(0, false, []byte("DEL"), []byte(CheckpointKey)) // or it would move
-		m.verified = false
-	}
-	keys := uncertainKeys(m.at.DB, name, args)
-	m.markDirty(keys...)
-	mayFail := len(keys) > 0 || name == "function"
-	// A failure is harmless if verification follows. Libraries are copied again at the end.
-	if !mayFail || m.at.Offset >= m.abortedAt {
-		m.writer.Command(m.at.DB, mayFail, args...)
-	}
-	return nil
-}
-
-// copyLater leaves the keys of a command that the cluster cannot run to verification.
-func (m *migration) copyLater(args [][]byte) error {
-	request := []string{"COMMAND", "GETKEYS"}
-	for _, a := range args {
-		request = append(request, string(a))
-	}
-	keys, err := m.source.conn.Do(request...)
-	if err != nil && !refused(err) {
-		return fromSource(fmt.Errorf("find the keys of %.40s: %w", args[0], err))
-	}
-	// A script may write keys that it does not declare.
-	if len(keys.Array) == 0 || strings.HasPrefix(strings.ToLower(request[2]), "eval") {
-		m.verified = false
-	}
-	for _, key := range keys.Array {
-		m.markDirty(dbKey{m.at.DB, key.Text()})
-	}
-	return nil
-}
-
-func (m *migration) markDirty(keys ...dbKey) {
-	if m.verified = m.verified && len(m.dirty) < dirtyMax; m.verified {
-		for _, k := range keys {
-			m.dirty[k] = struct{}{}
-		}
-	}
-}
-
-// uncertainKeys returns the keys that a command writes, unless the result is independent
-// of the existing data and of the time at which it runs.
-func uncertainKeys(db int, name string, args [][]byte) (keys []dbKey) {
-	arg := func(i int) string { return string(args[min(i, len(args)-1)]) }
-	is := func(i int, word string) bool { return strings.EqualFold(arg(i), word) }
-	first, second := dbKey{db, arg(1)}, dbKey{db, arg(2)}
-	switch name {
-	case "del", "unlink", "mset", "flushall", "flushdb", "swapdb", "function":
-		return nil
-	case "set":
-		if len(args) == 3 || len(args) == 5 && is(3, "pxat") {
-			return nil
-		}
-	case "rename", "renamenx", "lmove", "rpoplpush", "blmove", "brpoplpush", "smove":
-		return []dbKey{first, second}
-	case "bitop", "xgroup", "pfdebug":
-		return []dbKey{second}
-	case "move":
-		to, _ := strconv.Atoi(arg(2))
-		return []dbKey{first, {to, first.name}}
-	case "copy":
-		for i := 3; i < len(args); i++ {
-			if is(i, "db") {
-				second.db, _ = strconv.Atoi(arg(i + 1))
-			}
-		}
-		return []dbKey{second}
-	case "msetnx":
-		for i := 3; i < len(args); i += 2 {
-			keys = append(keys, dbKey{db, arg(i)})
-		}
-	case "sort", "georadius", "georadiusbymember":
-		for i := 2; i < len(args); i++ {
-			if is(i, "store") || is(i, "storedist") {
-				keys = append(keys, dbKey{db, arg(i + 1)})
-			}
-		}
-	}
-	return append(keys, first)
 }

@@ -26,8 +26,15 @@ func ask(s store, db int, args ...string) (resp.Value, error) {
 	return replies[0], bulk.FirstError(replies[0])
 }
 
-// keyspace returns the databases that hold keys, and the number of keys.
-func keyspace(s store) (dbs []int, total int64, err error) {
+// selects reports whether a key is migrated.
+func (m *migration) selects(k bulk.Key) bool {
+	return k != bulk.Key{Name: CheckpointKey} && m.Selection.Has(k)
+}
+
+func (m *migration) isSkipped(k bulk.Key) bool { return m.skipped[k] != "" }
+
+// keyspace returns the selected databases that hold keys, and the number of all their keys.
+func (m *migration) keyspace(s store) (dbs []int, total int64, err error) {
 	// A node answers INFO even when it is cut off from the leader, but not DBSIZE.
 	replies, err := s.Run(0, new(bulk.Pipeline).Add("DBSIZE").Add("INFO", "keyspace").Add("DBSIZE"))
 	if err != nil {
@@ -36,7 +43,7 @@ func keyspace(s store) (dbs []int, total int64, err error) {
 	for name, value := range bulk.ParseInfo(replies[1]) {
 		var db int
 		var keys int64
-		if _, err := fmt.Sscanf(name+" "+value, "db%d keys=%d", &db, &keys); err == nil {
+		if _, err := fmt.Sscanf(name+" "+value, "db%d keys=%d", &db, &keys); err == nil && m.Selection.HasDB(db) {
 			dbs, total = append(dbs, db), total+keys
 		}
 	}
@@ -44,56 +51,88 @@ func keyspace(s store) (dbs []int, total int64, err error) {
 	return dbs, total, bulk.FirstError(replies...)
 }
 
-// scan calls visit with pages of all keys that exist throughout the call.
-func (m *migration) scan(s store, activity string, visit func(db int, keys []string) error) error {
-	dbs, total, err := keyspace(s)
+// scan calls visit with pages of all selected keys that exist throughout the call.
+// It returns how many other keys the selected databases hold.
+func (m *migration) scan(s store, activity string, visit func(db int, keys []string) error) (others int64, err error) {
+	dbs, total, err := m.keyspace(s)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	done := 0
 	for _, db := range dbs {
-		for cursor := "0"; ; {
+		for cursor, before := "0", others; ; {
 			page, err := ask(s, db, "SCAN", cursor, "COUNT", strconv.Itoa(pageKeys))
 			if refused(err) && cursor != "0" { // the node that knew the cursor is gone
-				cursor = "0"
+				cursor, others = "0", before
 				continue
 			} else if err != nil {
-				return err
+				return 0, err
 			}
 			if len(page.Array) != 2 {
-				return errors.New("unexpected reply to SCAN")
+				return 0, errors.New("unexpected reply to SCAN")
 			}
 			var keys []string
 			for _, key := range page.Array[1].Array {
-				if db != 0 || key.Text() != CheckpointKey {
-					keys = append(keys, key.Text())
+				if name := key.Text(); m.selects(bulk.Key{DB: db, Name: name}) {
+					keys = append(keys, name)
+				} else {
+					others++
 				}
 			}
 			if err := visit(db, keys); err != nil {
-				return err
+				return 0, err
 			}
-			done += len(keys)
+			done += len(page.Array[1].Array)
 			m.Status("%s: %d of %d keys", activity, done, total)
 			if cursor = page.Array[0].Text(); cursor == "0" {
 				break
 			}
 		}
 	}
+	return others, nil
+}
+
+// scanSource is scan for every shard, with pages cut into groups that can be dumped together.
+func (m *migration) scanSource(activity string, visit func(sh *shard, db int, keys []string) error) error {
+	for _, sh := range m.shards {
+		_, err := m.scan(sh.source, m.describe(activity, sh), func(db int, page []string) error {
+			if i := slices.IndexFunc(page, func(key string) bool { return m.shardOf(key) != sh.index }); i >= 0 {
+				return slotsMove("%s holds key %.60q of another shard", sh.source.server.Addr, page[i])
+			}
+			return sh.source.inGroups(db, page, func(keys []string) error { return visit(sh, db, keys) })
+		})
+		if err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
-type dbKey struct {
-	db   int
-	name string
+// describe names the shard in an activity, if there are several.
+func (m *migration) describe(activity string, sh *shard) string {
+	if len(m.shards) == 1 {
+		return activity
+	}
+	return fmt.Sprintf("%s shard %d of %d", activity, sh.index+1, len(m.shards))
 }
 
-type keySet map[dbKey]struct{}
+// groupBy returns keys by the number that index gives each, in their order.
+func groupBy(keys []string, index func(key string) int) map[int][]string {
+	groups := map[int][]string{}
+	for _, key := range keys {
+		i := index(key)
+		groups[i] = append(groups[i], key)
+	}
+	return groups
+}
+
+type keySet map[bulk.Key]struct{}
 
 // byDatabase returns a copy of the set.
 func (s keySet) byDatabase() map[int][]string {
 	keys := map[int][]string{}
 	for k := range s {
-		keys[k.db] = append(keys[k.db], k.name)
+		keys[k.DB] = append(keys[k.DB], k.Name)
 	}
 	return keys
 }

@@ -2,7 +2,8 @@
 //
 //	copy ──> replay changes and verify every key ──> stay in sync ──> finish
 //
-// The replication offset is stored in the cluster, in the same transaction as the
+// The source is one server, or every primary of a Redis Cluster. The replication
+// offset of each is stored in the cluster, in the same transaction as the
 // changes before it, so a new run continues exactly where the last one stopped.
 // docs/decisions/0015-migration.md explains why replaying alone is not enough.
 //
@@ -22,12 +23,16 @@ import (
 
 // Config describes a migration.
 type Config struct {
-	Source  bulk.Server
-	Target  client.Config
-	Replace bool // delete the cluster's keys and start over
-	Scan    bool // do not try PSYNC
-	DryRun  bool // only check that the data fits
-	Finish  bool // writes to the source have stopped
+	Source                       bulk.Server // Redis, any node of a Redis Cluster, or with MasterName a Sentinel
+	MasterName, SentinelPassword string
+	// Selection limits the migration to some keys. The cluster's other keys and its functions are left alone.
+	Selection       bulk.Selection
+	SkipUnsupported bool // leave out keys whose values the cluster cannot hold
+	Target          client.Config
+	Replace         bool // delete the cluster's selected keys and start over
+	Scan            bool // do not try PSYNC
+	DryRun          bool // only check that the data fits
+	Finish          bool // writes to the source have stopped
 	// Enter receives a value when the operator confirms that writes have stopped. Its capacity is 1.
 	Enter <-chan struct{}
 	// Event reports a step. Status reports progress and is called often.
@@ -36,9 +41,10 @@ type Config struct {
 
 // Result describes a finished run.
 type Result struct {
-	Keys     int64 `json:"keys"`     // in the source
-	Replayed int64 `json:"replayed"` // commands from the replication stream
-	Recopied int64 `json:"recopied"` // keys that differed when they were verified
+	Keys     int64          `json:"keys"`     // migrated
+	Replayed int64          `json:"replayed"` // commands from the replication stream
+	Recopied int64          `json:"recopied"` // keys that differed when they were verified
+	Skipped  []bulk.Skipped `json:"skipped,omitempty"`
 }
 
 type migration struct {
@@ -47,11 +53,14 @@ type migration struct {
 	ctx     context.Context
 	cluster *bulk.Cluster
 	writer  *bulk.Writer
-	source  *source
-	replica *replica // nil in SCAN mode
+
+	topology
+	shards   []*shard
+	scanning bool // the shards have no replication streams
 
 	at          checkpoint      // covers every command given to the writer
 	known       map[string]bool // commands that the cluster has
+	announced   map[string]bool // commands that it lacks, once they were reported
 	prompted    bool
 	lastWrite   time.Time // by a client of the source
 	lastContact time.Time // with the source
@@ -59,19 +68,21 @@ type migration struct {
 	// Once verified is set, every key outside dirty equals the source at offset at.
 	verified bool
 	dirty    keySet
+	stale    keySet              // those of dirty that are known to have missed a change
+	skipped  map[bulk.Key]string // with the reason; they are absent from the cluster
+	others   int64               // keys in the cluster's selected databases that are not migrated
 
-	evicted   int64 // the cluster's evicted_keys when verification began
-	evictions int   // how often that invalidated a verification
-	abortedAt int64 // up to this offset, commands that may fail are left to verification
+	evicted   int64   // the cluster's evicted_keys when verification began
+	evictions int     // how often that invalidated a verification
+	abortedAt []int64 // by shard: up to this offset, commands that may fail are left to verification
 }
 
 // Run migrates until writes have stopped and both sides are verified to be equal.
 func Run(ctx context.Context, cfg Config) (Result, error) {
-	m := &migration{Config: cfg, ctx: ctx, cluster: bulk.NewCluster(ctx, cfg.Target)}
+	m := &migration{Config: cfg, ctx: ctx, cluster: bulk.NewCluster(ctx, cfg.Target), announced: map[string]bool{}}
 	defer m.cluster.Close()
 	if !m.DryRun {
-		var err error
-		if m.writer, err = bulk.NewWriter(m.cluster); err != nil {
+		if err := m.openWriter(); err != nil {
 			return Result{}, err
 		}
 		defer func() { m.writer.Close() }()
@@ -84,10 +95,10 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 		if ctx.Err() != nil {
 			return m.Result, ctx.Err()
 		}
-		if e, ok := errors.AsType[*client.ReplyError](err); ok && e.Code() == "SESSIONEXPIRED" {
+		if replyCode(err) == "SESSIONEXPIRED" {
 			return m.Result, fmt.Errorf("another run has taken over, or this one was idle for too long: %w", err)
 		}
-		if e, ok := errors.AsType[*client.ReplyError](err); ok && e.Code() == "EXECABORT" && m.replica != nil && m.at.Offset > m.abortedAt {
+		if replyCode(err) == "EXECABORT" && !m.scanning && m.advancedSinceAbort() {
 			m.Event("%v; copying the affected keys instead", err)
 			if err := m.rewind(); err != nil {
 				return m.Result, err
@@ -106,46 +117,62 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	}
 }
 
+func (m *migration) openWriter() error {
+	writer, err := bulk.NewWriter(m.cluster)
+	if err == nil {
+		// No application reads the selected keys yet, and a staged copy might not fit.
+		m.writer, writer.InPlace = writer, true
+	}
+	return err
+}
+
+func (m *migration) advancedSinceAbort() bool {
+	for i, p := range m.at.Shards {
+		if m.at.Copied && (i >= len(m.abortedAt) || p.Offset > m.abortedAt[i]) {
+			return true
+		}
+	}
+	return false
+}
+
 // rewind returns to the stored checkpoint after the cluster has refused a transaction, which a plain retry would repeat.
 func (m *migration) rewind() error {
-	writer, err := bulk.NewWriter(m.cluster)
-	if err != nil {
+	if err := m.openWriter(); err != nil {
 		return err
 	}
-	m.writer, m.abortedAt, m.verified = writer, m.at.Offset, false
+	m.abortedAt, m.verified = nil, false
+	for _, p := range m.at.Shards {
+		m.abortedAt = append(m.abortedAt, p.Offset)
+	}
 	return m.takeOver() // closes the previous session
 }
 
 // attempt migrates for as long as the connections to the source last.
-func (m *migration) attempt() (err error) {
+func (m *migration) attempt() error {
 	if !m.DryRun {
 		if err := m.writer.Flush(); err != nil {
 			return err
 		}
 	}
-	if m.source, err = dialSource(m.ctx, m.Source); err != nil {
+	defer m.disconnect()
+	if err := m.connect(); err != nil {
 		return err
 	}
-	defer func() { m.source.conn.Close() }()
-	m.replica = nil
-	if m.Scan {
+	if err := m.requireLayout(); err != nil {
+		return err
+	}
+	if m.scanning = m.Scan; m.scanning {
 		return m.copyByScan()
 	}
-	from := m.at
-	from.Copied = m.resumable()
-	m.replica, err = attach(m.ctx, m.Source, from)
-	if errors.Is(err, errForbidden) {
+	switch err := m.resumeOrCopy(); {
+	case errors.Is(err, errForbidden):
 		m.Event("%v", err)
+		for _, sh := range m.shards {
+			sh.detach()
+		}
+		m.scanning = true
 		return m.copyByScan()
-	} else if err != nil {
-		return err
-	}
-	defer m.replica.close()
-	if !m.replica.full {
-		m.Event("resuming at offset %d", m.at.Offset)
-		m.at.History = m.replica.history
-		m.replica.start()
-	} else if err := m.copySnapshot(); err != nil || m.DryRun {
+	case err != nil || m.DryRun:
 		return err
 	}
 	if err := m.follow(); IsSourceError(err) {

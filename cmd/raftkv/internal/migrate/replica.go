@@ -28,10 +28,13 @@ var errForbidden = errors.New("the source does not allow replication")
 // The socket is always drained, because Redis disconnects a replica whose output buffer grows.
 type replica struct {
 	conn     *bulk.Conn
-	history  string       // replication id
-	full     bool         // a snapshot precedes the stream
-	snapshot rdb.Metadata // set when the snapshot is read
-	applied  atomic.Int64 // the offset that is acknowledged to Redis
+	history  string        // replication id
+	full     bool          // a snapshot precedes the stream
+	snapshot rdb.Metadata  // set when the snapshot is read
+	from     int64         // offset at which the stream begins
+	received atomic.Int64  // offset up to which it is read from the socket
+	tail     []byte        // the last bytes read
+	asked    chan struct{} // Redis wants an acknowledgement
 
 	spool    *spool
 	commands chan [][]byte // closed when the stream ends
@@ -41,13 +44,13 @@ type replica struct {
 	workers  sync.WaitGroup
 }
 
-// attach asks to continue after the checkpoint, if there is one.
-func attach(ctx context.Context, server bulk.Server, at checkpoint) (*replica, error) {
+// attach asks to continue at a position, or for a snapshot if that has no history.
+func attach(ctx context.Context, server bulk.Server, at position) (*replica, error) {
 	conn, err := server.Dial(ctx)
 	if err != nil {
 		return nil, fromSource(err)
 	}
-	r := &replica{conn: conn, commands: make(chan [][]byte, 16), stop: make(chan struct{})}
+	r := &replica{conn: conn, commands: make(chan [][]byte, 16), asked: make(chan struct{}, 1), stop: make(chan struct{})}
 	if err = r.handshake(at); refused(err) {
 		err = fmt.Errorf("%w (%.80v)", errForbidden, err)
 	} else if err = fromSource(err); err == nil {
@@ -60,7 +63,7 @@ func attach(ctx context.Context, server bulk.Server, at checkpoint) (*replica, e
 	return r, nil
 }
 
-func (r *replica) handshake(at checkpoint) error {
+func (r *replica) handshake(at position) error {
 	// Valkey sends its own RDB version only to replicas that claim to read it. Redis refuses the option.
 	if _, err := r.conn.Do("REPLCONF", "version", "9.0.0"); err != nil && !refused(err) {
 		return err
@@ -69,7 +72,7 @@ func (r *replica) handshake(at checkpoint) error {
 		return err
 	}
 	request := []string{"PSYNC", "?", "-1"}
-	if at.Copied {
+	if at.History != "" {
 		request = []string{"PSYNC", at.History, strconv.FormatInt(at.Offset+1, 10)}
 	}
 	if err := r.conn.Send(request...); err != nil {
@@ -81,12 +84,13 @@ func (r *replica) handshake(at checkpoint) error {
 	case words[0] == "+FULLRESYNC" && len(words) == 3:
 		r.full, r.history = true, words[1]
 		at.Offset, err = strconv.ParseInt(words[2], 10, 64)
-	case words[0] == "+CONTINUE" && len(words) == 2 && at.Copied:
+	case words[0] == "+CONTINUE" && len(words) == 2 && at.History != "":
 		r.history = words[1]
 	default:
 		err = &client.ReplyError{Text: line[1:]}
 	}
-	r.applied.Store(at.Offset)
+	r.from = at.Offset
+	r.received.Store(at.Offset)
 	return err
 }
 
@@ -137,7 +141,7 @@ func (r *replica) download(w io.Writer, progress func(bytes int64)) (int64, erro
 
 // start begins to receive the stream. close stops the goroutines and waits for them.
 func (r *replica) start() {
-	r.workers.Go(func() { r.spool.fill(r.conn) })
+	r.workers.Go(func() { r.spool.fill(r) })
 	r.workers.Go(r.acknowledge)
 	r.workers.Go(func() {
 		r.err = r.parse()
@@ -145,11 +149,34 @@ func (r *replica) start() {
 	})
 }
 
+// Read reads the stream from the socket, and notices REPLCONF GETACK however far replaying is behind.
+// The same word in a value only causes a needless acknowledgement.
+func (r *replica) Read(b []byte) (int, error) {
+	const word = "GETACK"
+	n, err := r.conn.Read(b)
+	r.received.Add(int64(n))
+	r.tail = append(r.tail, b[:min(n, len(word))]...)
+	if bytes.Contains(r.tail, []byte(word)) || bytes.Contains(b[:n], []byte(word)) {
+		select {
+		case r.asked <- struct{}{}:
+		default:
+		}
+	}
+	if n > len(word) {
+		r.tail = append(r.tail, b[n-len(word):n]...)
+	}
+	r.tail = append(r.tail[:0], r.tail[max(0, len(r.tail)-len(word)):]...)
+	return n, err
+}
+
+// acknowledge reports what was received, not what the cluster has applied: WAIT on the source
+// must not wait for the initial copy or for a failover of the cluster.
 func (r *replica) acknowledge() {
-	for r.conn.Send("REPLCONF", "ACK", strconv.FormatInt(r.applied.Load(), 10)) == nil {
+	for r.conn.Send("REPLCONF", "ACK", strconv.FormatInt(r.received.Load(), 10)) == nil {
 		select {
 		case <-r.stop:
 			return
+		case <-r.asked:
 		case <-time.After(250 * time.Millisecond):
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/raftkv/raftkv/cmd/raftkv/internal/bulk"
+	"github.com/raftkv/raftkv/internal/hashslot"
 	"github.com/raftkv/raftkv/internal/rdb"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/statemachine"
@@ -24,10 +25,11 @@ func (m *migration) verifyAll() error {
 	if err != nil {
 		return err
 	}
-	m.verified, m.dirty, m.evicted = true, keySet{}, bulk.ParseInfo(stats).Int("evicted_keys")
-	err = m.scan(m.source, "verifying", m.reconcile)
+	m.verified, m.evicted = true, bulk.ParseInfo(stats).Int("evicted_keys")
+	m.dirty, m.stale, m.skipped = keySet{}, keySet{}, map[bulk.Key]string{}
+	err = m.scanSource("verifying", m.reconcile)
 	if err == nil {
-		err = m.scan(m.cluster, "looking for deleted keys", m.reconcileMissing)
+		m.others, err = m.scan(m.cluster, "looking for deleted keys", m.reconcileMissing)
 	}
 	m.verified = m.verified && err == nil
 	return err
@@ -49,29 +51,32 @@ func (m *migration) checkEvictions() error {
 }
 
 // reconcileMissing reconciles those keys that the source lacks.
-func (m *migration) reconcileMissing(db int, keys []string) error {
-	p := new(bulk.Pipeline)
-	for _, key := range keys {
-		p.Add("EXISTS", key)
-	}
-	replies, err := m.source.Run(db, p)
-	if err != nil {
-		return err
-	}
+func (m *migration) reconcileMissing(db int, page []string) error {
 	var missing []string
-	for i, exists := range replies {
-		if exists.Int == 0 {
-			missing = append(missing, keys[i])
+	for i, keys := range groupBy(page, m.shardOf) {
+		p := new(bulk.Pipeline)
+		for _, key := range keys {
+			p.Add("EXISTS", key)
+		}
+		replies, err := m.shards[i].source.Run(db, p)
+		if err != nil {
+			return err
+		}
+		for j, exists := range replies {
+			if exists.Int == 0 {
+				missing = append(missing, keys[j])
+			}
 		}
 	}
-	return m.reconcile(db, missing)
+	return m.reconcilePage(db, missing)
 }
 
-func (m *migration) verifyDirty() error {
-	for db, keys := range m.dirty.byDatabase() {
+// verifyKeys reconciles the keys that are in a set now.
+func (m *migration) verifyKeys(set keySet) error {
+	for db, keys := range set.byDatabase() {
 		for page := range slices.Chunk(keys, pageKeys) {
-			m.Status("verifying changed keys: %d left", len(m.dirty))
-			if err := m.reconcile(db, page); err != nil {
+			m.Status("verifying changed keys: %d left", len(set))
+			if err := m.reconcilePage(db, page); err != nil {
 				return err
 			}
 		}
@@ -79,23 +84,88 @@ func (m *migration) verifyDirty() error {
 	return nil
 }
 
-// reconcile compares keys at the same replication offset, and copies those that differ.
-func (m *migration) reconcile(db int, page []string) error {
-	groups, err := m.source.split(db, page)
-	for i := 0; err == nil && i < len(groups); i++ {
-		err = m.reconcileGroup(db, groups[i])
+// reconcilePage reconciles keys of any shards.
+func (m *migration) reconcilePage(db int, page []string) error {
+	for i, keys := range groupBy(page, m.shardOf) {
+		sh := m.shards[i]
+		if err := sh.source.inGroups(db, keys, func(keys []string) error { return m.reconcile(sh, db, keys) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reconcile compares keys of one shard at the same replication offset, and copies those that differ.
+// Keys for which that is not possible now are marked stale.
+func (m *migration) reconcile(sh *shard, db int, keys []string) error {
+	switch {
+	case sh.replica == nil:
+		want, err := sh.source.dump(db, keys, dumpPlain)
+		if err != nil {
+			return err
+		}
+		return m.compare(sh, db, keys, want.values)
+	case !m.sharded():
+		return m.reconcileAtomically(sh, db, keys)
+	}
+	// A transaction per slot would cost a round trip to both sides for nearly every key.
+	touched, err := m.reconcileUntouched(sh, db, keys)
+	for _, keys := range groupBy(touched, hashslot.Of) {
+		if err == nil {
+			err = m.reconcileAtomically(sh, db, keys)
+		}
 	}
 	return err
 }
 
-func (m *migration) reconcileGroup(db int, keys []string) error {
-	want, info, err := m.source.dump(db, keys, m.replica != nil)
-	if err == nil && m.replica != nil {
-		err = m.catchUp(info)
+func (m *migration) reconcileAtomically(sh *shard, db int, keys []string) error {
+	want, err := sh.source.dump(db, keys, dumpAtomic)
+	if errors.Is(err, errSourceFull) {
+		touched, err := m.reconcileUntouched(sh, db, keys)
+		for _, key := range touched {
+			m.markStale(bulk.Key{DB: db, Name: key})
+		}
+		return err
+	}
+	if err == nil {
+		err = m.catchUp(sh, want.after)
 	}
 	if err != nil {
 		return err
 	}
+	return m.compare(sh, db, keys, want.values)
+}
+
+// reconcileUntouched reads keys without a transaction. A key that the stream does not mention meanwhile
+// had the same value throughout, and is reconciled. The others are returned.
+func (m *migration) reconcileUntouched(sh *shard, db int, keys []string) (touched []string, err error) {
+	want, err := sh.source.dump(db, keys, dumpWindow)
+	if err == nil {
+		err = m.catchUp(sh, want.before)
+	}
+	if err != nil {
+		return nil, err
+	}
+	window := keySet{}
+	sh.touched = window
+	err = m.catchUp(sh, want.after)
+	if sh.touched = nil; err != nil {
+		return nil, err
+	}
+	var names []string
+	var values []dumped
+	for i, key := range keys {
+		if _, ok := window[bulk.Key{DB: db, Name: key}]; ok {
+			touched = append(touched, key)
+		} else {
+			names, values = append(names, key), append(values, want.values[i])
+		}
+	}
+	return touched, m.compare(sh, db, names, values)
+}
+
+// compare makes the cluster's keys equal to their dumped values.
+func (m *migration) compare(sh *shard, db int, keys []string, want []dumped) error {
 	m.lastContact = time.Now()
 	p := new(bulk.Pipeline)
 	for _, key := range keys {
@@ -105,58 +175,87 @@ func (m *migration) reconcileGroup(db int, keys []string) error {
 	if err != nil {
 		return err
 	}
-	for i, key := range keys {
-		got := dumped{payload: replies[2*i+1].Bytes, expireAt: max(0, replies[2*i].Int)}
-		if v := replies[2*i+1]; v.Kind == resp.KindError && v.Text() == statemachine.ErrorDumpTooLarge {
-			err = m.overwrite(db, key, want[i]) // it cannot be compared
-		} else if err = bulk.FirstError(replies[2*i : 2*i+2]...); err == nil {
-			err = m.reconcileKey(db, key, want[i], got)
+	for i, name := range keys {
+		key := bulk.Key{DB: db, Name: name}
+		if err := m.reconcileKey(sh, key, want[i], replies[2*i], replies[2*i+1]); err != nil {
+			return fmt.Errorf("verify key %.80q: %w", name, err)
 		}
-		if err != nil {
-			return fmt.Errorf("verify key %.80q: %w", key, err)
-		}
-		delete(m.dirty, dbKey{db, key})
+		delete(m.dirty, key)
+		delete(m.stale, key)
 	}
 	return m.writer.Flush()
 }
 
-func (m *migration) reconcileKey(db int, key string, want, got dumped) error {
+// unsupportedValue says why the cluster cannot hold a value.
+type unsupportedValue string
+
+func (u unsupportedValue) Error() string {
+	return "the cluster cannot hold " + string(u) + "; --skip-unsupported leaves out keys with such values, and lists them"
+}
+
+// reconcileKey takes the cluster's replies to PEXPIRETIME and DUMP.
+func (m *migration) reconcileKey(sh *shard, key bulk.Key, want dumped, expiry, payload resp.Value) error {
 	// Keys and fields that expire between the two reads are no difference.
 	now := time.Now().UnixMilli()
-	a, state, err := m.digest(want.records(db, key), now)
-	if err != nil {
+	a, state, err := m.digest(want.records(key), now)
+	delete(m.skipped, key)
+	if reason, ok := errors.AsType[unsupportedValue](err); ok && m.SkipUnsupported {
+		if m.skipped[key] = string(reason); payload.Kind == resp.KindNull {
+			return nil
+		}
+		return m.overwrite(key, dumped{})
+	} else if err != nil {
 		return err
 	}
-	b, _, err := m.digest(got.records(db, key), now)
-	if err != nil {
+	if payload.Kind == resp.KindError && payload.Text() == statemachine.ErrorDumpTooLarge {
+		return m.reconcileLarge(key, want)
+	}
+	if err := bulk.FirstError(expiry, payload); err != nil {
+		return err
+	}
+	got := dumped{payload: payload.Bytes, expireAt: max(0, expiry.Int)}
+	b, _, err := m.digest(got.records(key), now)
+	if err != nil && !errors.As(err, new(unsupportedValue)) { // a value that grew beyond a lowered limit just differs
 		return err
 	}
 	tolerance := int64(0)
-	if !m.source.exact {
+	if !sh.source.exact {
 		tolerance = 1000 // the expiry was computed from PTTL and TIME
 	}
 	drift := max(want.expireAt-got.expireAt, got.expireAt-want.expireAt)
 	switch {
 	case a != b || a != 0 && drift > tolerance:
-		if m.Recopied++; m.Recopied <= namedKeys && m.replica != nil {
-			m.Event("key %.80q in database %d differs; copying it again", key, db)
+		if m.Recopied++; m.Recopied <= namedKeys && !m.scanning {
+			m.Event("key %.80q in database %d differs; copying it again", key.Name, key.DB)
 		}
-		return m.overwrite(db, key, want)
+		return m.overwrite(key, want)
 	case state != nil:
 		// Redis does not replicate every change of idle times and counters.
-		err = m.writer.PutStreamState(db, []byte(key), state)
+		err = m.writer.PutStreamState(key.DB, []byte(key.Name), state)
 		if want.expireAt != 0 { // had the key just expired, it would now exist without a TTL
-			m.writer.Command(db, false, []byte("PEXPIREAT"), []byte(key), fmt.Append(nil, want.expireAt))
+			m.writer.Command(key.DB, []byte("PEXPIREAT"), []byte(key.Name), fmt.Append(nil, want.expireAt))
 		}
 	}
 	return err
 }
 
-func (m *migration) overwrite(db int, key string, want dumped) error {
-	if want.payload != nil {
-		return want.records(db, key)(m.writer.Put)
+// reconcileLarge handles a value that is too large for the cluster's DUMP. If it cannot be
+// shown to be equal it is copied, which does not count as a difference.
+func (m *migration) reconcileLarge(key bulk.Key, want dumped) error {
+	if err := m.writer.Flush(); err != nil {
+		return err
 	}
-	m.writer.Command(db, false, []byte("DEL"), []byte(key))
+	if equal, err := bulk.Holds(m.cluster, want.records(key)); err != nil || equal {
+		return err
+	}
+	return m.overwrite(key, want)
+}
+
+func (m *migration) overwrite(key bulk.Key, want dumped) error {
+	if want.payload != nil {
+		return want.records(key)(m.writer.Put)
+	}
+	m.writer.Command(key.DB, []byte("DEL"), []byte(key.Name))
 	return m.writer.Reserve(0)
 }
 
@@ -173,8 +272,8 @@ func (m *migration) digest(key rdb.Source, now int64) (sum uint64, state *rdb.St
 			}
 			sum += h
 		}
-		if r.Feature != "" {
-			return fmt.Errorf("the cluster cannot hold %s", r.Feature)
+		if reason := m.writer.Limits().Refuses(r); reason != "" {
+			return unsupportedValue(reason)
 		}
 		if expired(r.ExpireAt) {
 			return nil
@@ -205,7 +304,7 @@ func (m *migration) digest(key rdb.Source, now int64) (sum uint64, state *rdb.St
 			add(g.Last.MS, g.Last.Seq, g.Name)
 			for _, c := range g.Consumers {
 				// Replication may omit a new consumer, which PutStreamState adds, but never a deletion.
-				if m.replica == nil {
+				if m.scanning {
 					add(0, 0, g.Name, c.Name)
 				}
 				for _, p := range c.Pending {
