@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/access"
 	"github.com/raftkv/raftkv/server/resp/internal/command"
 )
@@ -19,6 +18,7 @@ func init() { register(clientCommands) }
 
 // clientCommands are about connections: this one, and those of others.
 func clientCommands(*Server) []row {
+	const acrossNodes = command.Local | command.Admin | command.Loading | command.NoScript | command.FlushFirst
 	onOff := func(c *conn, args [][]byte) {
 		if !command.Is(args[2], "on") && !command.Is(args[2], "off") {
 			c.w.Error(command.ErrSyntax)
@@ -44,14 +44,14 @@ func clientCommands(*Server) []row {
 				c.w.Verbatim(c.describe())
 			}},
 			{Spec: command.Spec{Name: "kill", Arity: -3,
-				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "2.4.0",
+				Flags: acrossNodes, Since: "2.4.0",
 				Cost:    "O(n) in the connections",
 				Syntax:  "ip:port | [ID client-id] [TYPE NORMAL|PUBSUB|MASTER|REPLICA] [USER username] [ADDR ip:port] [LADDR ip:port] [MAXAGE seconds] [SKIPME yes|no]",
-				Summary: "Close connections of this node"}, local: clientKill},
+				Summary: "Close connections of this node; in standalone mode, ID finds one at any node"}, local: clientKill},
 			{Spec: command.Spec{Name: "list", Arity: -2,
-				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "2.4.0",
+				Flags: acrossNodes, Since: "2.4.0",
 				Cost: "O(n) in the connections", Syntax: "[TYPE NORMAL|PUBSUB|MASTER|REPLICA] [ID client-id [client-id ...]]",
-				Summary: "List the connections of this node"}, local: clientList},
+				Summary: "List the connections of this node; in standalone mode, of all nodes"}, local: clientList},
 			{Spec: command.Spec{Name: "no-evict", Arity: 3,
 				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "7.0.0", Cost: "O(1)",
 				Syntax: "ON | OFF", Summary: "Accepted and ignored: clients are never evicted"}, local: onOff},
@@ -66,8 +66,8 @@ func clientCommands(*Server) []row {
 			{Spec: command.Spec{Name: "setname", Arity: 3, Flags: command.Local | command.Loading | command.NoScript,
 				Since: "2.6.9", Cost: "O(1)", Syntax: "name", Summary: "Name the connection"}, local: setName},
 			{Spec: command.Spec{Name: "unblock", Arity: -3,
-				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "5.0.0", Cost: "O(1)",
-				Syntax: "client-id [TIMEOUT | ERROR]", Summary: "Unblock a client of this node with a timeout or an error"},
+				Flags: acrossNodes, Since: "5.0.0", Cost: "O(1)",
+				Syntax: "client-id [TIMEOUT | ERROR]", Summary: "Unblock a client of this node (in standalone mode, of any node) with a timeout or an error"},
 				local: clientUnblock},
 		})},
 	}
@@ -83,6 +83,7 @@ type shared struct {
 	db    atomic.Uint32
 	subs  [channelKinds]atomic.Int32
 
+	monitor  atomic.Bool
 	redirect atomic.Int64 // see tracking.redirectID
 
 	mu                    sync.Mutex
@@ -261,136 +262,4 @@ func (s *Server) connection(id int64) *conn {
 		}
 	}
 	return nil
-}
-
-// ofType tells whether a connection is of a type of CLIENT LIST; ok is false if there is no such type.
-func (c *conn) ofType(t []byte) (match, ok bool) {
-	switch {
-	case command.Is(t, "normal"):
-		return !c.shared.subscriber(), true
-	case command.Is(t, "pubsub"):
-		return c.shared.subscriber(), true
-	case command.Is(t, "master"), command.Is(t, "replica"), command.Is(t, "slave"):
-		return false, true
-	}
-	return false, false
-}
-
-func clientList(c *conn, args [][]byte) {
-	keep := func(*conn) bool { return true }
-	switch {
-	case len(args) == 2:
-	case len(args) == 4 && command.Is(args[2], "type"):
-		if _, ok := c.ofType(args[3]); !ok {
-			c.w.Error("ERR Unknown client type '" + command.Clip(args[3], 128) + "'")
-			return
-		}
-		keep = func(o *conn) bool { match, _ := o.ofType(args[3]); return match }
-	case len(args) > 3 && command.Is(args[2], "id"):
-		ids := make(map[int64]bool)
-		for _, a := range args[3:] {
-			id, ok := wire.ParseInt(a)
-			if !ok || id < 1 {
-				c.w.Error("ERR Invalid client ID")
-				return
-			}
-			ids[id] = true
-		}
-		keep = func(o *conn) bool { return ids[int64(o.id)] }
-	default:
-		c.w.Error(command.ErrSyntax)
-		return
-	}
-	c.share()
-	var b strings.Builder
-	for _, o := range c.srv.connections() {
-		if keep(o) {
-			b.WriteString(o.describe())
-		}
-	}
-	c.w.Verbatim(b.String())
-}
-
-func clientKill(c *conn, args [][]byte) {
-	if len(args) == 3 {
-		for _, o := range c.srv.connections() {
-			if o.remote() == string(args[2]) {
-				c.end(o)
-				c.w.Status("OK")
-				return
-			}
-		}
-		c.w.Error("ERR No such client")
-		return
-	}
-	var filters []func(*conn) bool
-	skipMe := true
-	for i := 2; i < len(args); i += 2 {
-		if i+1 == len(args) {
-			c.w.Error(command.ErrSyntax)
-			return
-		}
-		v := string(args[i+1])
-		switch {
-		case command.Is(args[i], "id"):
-			id, ok := wire.ParseInt(args[i+1])
-			if !ok || id < 1 {
-				c.w.Error("ERR client-id should be greater than 0")
-				return
-			}
-			filters = append(filters, func(o *conn) bool { return o.id == uint64(id) })
-		case command.Is(args[i], "type"):
-			if _, ok := c.ofType(args[i+1]); !ok {
-				c.w.Error("ERR Unknown client type '" + command.Clip(args[i+1], 128) + "'")
-				return
-			}
-			filters = append(filters, func(o *conn) bool { match, _ := o.ofType([]byte(v)); return match })
-		case command.Is(args[i], "user"):
-			if c.srv.access.Now().Find(v) == nil {
-				c.w.Error("ERR No such user '" + command.Clip(args[i+1], 128) + "'")
-				return
-			}
-			filters = append(filters, func(o *conn) bool { u := o.shared.user.Load(); return u != nil && u.Name() == v })
-		case command.Is(args[i], "maxage"):
-			age, ok := wire.ParseInt(args[i+1])
-			if !ok || age < 1 {
-				c.w.Error("ERR maxage should be greater than 0")
-				return
-			}
-			filters = append(filters, func(o *conn) bool { return int64(time.Since(o.since)/time.Second) >= age })
-		case command.Is(args[i], "addr"):
-			filters = append(filters, func(o *conn) bool { return o.remote() == v })
-		case command.Is(args[i], "laddr"):
-			filters = append(filters, func(o *conn) bool { return o.nc.LocalAddr().String() == v })
-		case command.Is(args[i], "skipme") && (command.Is(args[i+1], "yes") || command.Is(args[i+1], "no")):
-			skipMe = command.Is(args[i+1], "yes")
-		default:
-			c.w.Error(command.ErrSyntax)
-			return
-		}
-	}
-	n := int64(0)
-next:
-	for _, o := range c.srv.connections() {
-		if o == c && skipMe {
-			continue
-		}
-		for _, f := range filters {
-			if !f(o) {
-				continue next
-			}
-		}
-		c.end(o)
-		n++
-	}
-	c.w.Int(n)
-}
-
-// end closes a connection; its own one behind the reply.
-func (c *conn) end(o *conn) {
-	if o == c {
-		c.last = true
-		return
-	}
-	o.kill()
 }

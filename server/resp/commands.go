@@ -208,12 +208,8 @@ func documents(w *wire.Writer, list []*row) {
 func role(c *conn, _ [][]byte) {
 	st := c.srv.presentedStatus()
 	if st.Role == "leader" {
-		var others []node.MemberStatus
-		for _, m := range st.Members {
-			if m.ID != st.ID {
-				others = append(others, m)
-			}
-		}
+		others, connected := replicasOf(&st)
+		others = others[:connected]
 		c.w.Array(3)
 		c.w.BulkString("master")
 		c.w.Int(int64(st.CommitIndex))

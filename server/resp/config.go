@@ -22,10 +22,11 @@ type Config struct {
 	ScriptBytes   int           // memory of a running script; default 64 MiB
 	CallBytes     int           // memory for converting the reply of one redis.call, and for compiled scripts; default: no limit
 	MessageBytes  int           // of unsent messages on all connections, above which the slowest subscribers are closed; default: no limit
+	CursorBytes   int           // memory of SCAN cursors, above which the least recently used is dropped; default 64 MiB
 	KeyBytes      int           // longest key; default 64 KiB
 	ValueBytes    int           // longest value in a request; default 32 MiB
 	CommandBytes  int           // longest request; default 48 MiB
-	WriteTimeout  time.Duration // a client that takes no byte of a reply for so long is closed; default 30 s
+	WriteTimeout  time.Duration // a client that takes no byte of a reply for so long is closed, unless it subscribes; default 30 s
 	IdleTimeout   time.Duration // a connection without a request for so long is closed; default 0: never
 	SubmitTimeout time.Duration // a batch that the node has no room for so long is refused as busy; default 100 ms
 	AdminTimeout  time.Duration // for a membership change or a transfer; default 30 s
@@ -66,6 +67,8 @@ type Config struct {
 	Frequency func(key uint64) (count uint8, ok bool)
 	// Connected reports whether the node with this id is connected. Default: true.
 	Connected func(id string) bool
+	// RefreshStatus asks that Backend.Status be brought up to date soon, for WAIT. It must not block. Optional.
+	RefreshStatus func()
 	// ExportRDB writes the applied state as an RDB file to the writer that begin returns. Default: SYNC is refused.
 	ExportRDB func(ctx context.Context, begin func(size int64) io.Writer) error
 	// View returns the cluster as it is now, as JSON in one line: the first view behind seq, and its seq. Default: there is none.
@@ -88,6 +91,7 @@ func (c Config) withDefaults() Config {
 	def(&c.Clients, 10_000)
 	def(&c.Pipeline, 4096)
 	def(&c.OutputBytes, 64<<20)
+	def(&c.CursorBytes, 64<<20)
 	def(&c.KeyBytes, 64<<10)
 	def(&c.ValueBytes, 32<<20)
 	def(&c.CommandBytes, 48<<20)

@@ -47,12 +47,11 @@ type conn struct {
 	running  *row         // has started and has no slot yet
 	slow     *slow        // notes on the one under way, if it may be slow
 	audit    *auditRecord // of the request being built
-	monitors bool
-	wrote    bool // the current pipeline has a write that may take effect
-	exports  bool // SYNC was its last request
-	bounded  bool // the socket has a deadline for reading
-	last     bool // close after the reply under way
-	ended    bool // the client sends nothing more
+	wrote    bool         // the current pipeline has a write that may take effect
+	exports  bool         // SYNC was its last request
+	bounded  bool         // the socket has a deadline for reading
+	last     bool         // close after the reply under way
+	ended    bool         // the client sends nothing more
 
 	req   command.Request
 	batch []node.Request

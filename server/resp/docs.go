@@ -97,7 +97,7 @@ A transaction or script that exceeds a limit has no effect. [limits.md](limits.m
 		{"tracked keys per connection", "-", fmt.Sprintf("%d, %s in total", maxTracked, size(maxTrackedBytes)), "the client's whole cache is invalidated"},
 		{"unanswered commands per connection", "redis.pipeline", fmt.Sprint(c.Pipeline), "backpressure"},
 		{"buffered requests and replies per connection", "redis.output_bytes", size(c.OutputBytes), "backpressure; closed at four times as much"},
-		{"time a client reads none of a reply", "redis.write_timeout", c.WriteTimeout.String(), "the connection is closed"},
+		{"time a client reads none of a reply, except subscribers and MONITOR", "redis.write_timeout", c.WriteTimeout.String(), "the connection is closed"},
 		{"glob pattern, from its first `*`, `?` or `[`", "-", size(command.MaxPatternBytes), "an error; the connection stays open"},
 		{"a script's writes and reply", "limits.command_bytes", size(c.CommandBytes), "an error"},
 		{"data processed by a script's commands", "script-bytes", "1 GiB", "an error"},
@@ -108,7 +108,7 @@ A transaction or script that exceeds a limit has no effect. [limits.md](limits.m
 		{"negative count of SRANDMEMBER, HRANDFIELD and ZRANDMEMBER", "-", "1,048,576", "an error"},
 		{"loaded scripts", "-", "1,000, 8 MiB in total, 1 MiB each", "an error"},
 		{"COUNT of a scan", "-", fmt.Sprint(command.MaxScanCount), "capped"},
-		{"open SCAN cursors per node", "-", fmt.Sprint(command.MaxCursors), "the oldest gets `ERR invalid cursor`"},
+		{"open SCAN cursors per node", "-", fmt.Sprintf("1/64 of the memory budget, at least 4 MiB; %d bytes each, plus a key", command.CursorOverhead), "the least recently used gets `ERR invalid cursor`"},
 	} {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", r[0], r[1], r[2], r[3])
 	}

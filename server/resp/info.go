@@ -109,7 +109,7 @@ func infoServer(s *Server, st *infoSource, add func(string, any)) {
 func infoClients(s *Server, st *infoSource, add func(string, any)) {
 	add("connected_clients", s.Connections())
 	add("maxclients", s.most.Load())
-	add("blocked_clients", s.cfg.Waits.Len()+int(s.pause.clients.Load()))
+	add("blocked_clients", s.cfg.Waits.Len()+int(s.pause.clients.Load())+int(s.stats.replicaWaits.Load()))
 	add("tracking_clients", s.hub.trackingSize().clients)
 	add("clients_in_timeout_table", s.stats.timedWaits.Load())
 	peers := 0
@@ -227,25 +227,15 @@ func infoReplication(s *Server, _ *infoSource, add func(string, any)) {
 	st := new(s.presentedStatus())
 	if st.Role == "leader" {
 		add("role", "master")
-		n := 0
-		for _, m := range st.Members {
-			if m.ID != st.ID {
-				n++
-			}
-		}
-		add("connected_slaves", n)
-		n = 0
-		for _, m := range st.Members {
-			if m.ID == st.ID {
-				continue
-			}
+		replicas, connected := replicasOf(st)
+		add("connected_slaves", connected)
+		for n, m := range replicas {
 			host, port := splitAddr(m.Client)
 			state := "online"
 			if !m.Active {
 				state = "offline"
 			}
 			add(fmt.Sprintf("slave%d", n), fmt.Sprintf("ip=%s,port=%s,state=%s,offset=%d,lag=%d", host, port, state, m.Match, int64(s.silent(m.ID, time.Now()).Seconds())))
-			n++
 		}
 	} else {
 		add("role", "slave")

@@ -12,10 +12,9 @@ import (
 // monitor makes the connection see what other clients of this node ask.
 func monitor(c *conn, _ [][]byte) {
 	c.w.Status("OK")
-	if c.monitors {
+	if c.shared.monitor.Swap(true) {
 		return
 	}
-	c.monitors = true
 	s := c.srv
 	s.monitorMu.Lock()
 	defer s.monitorMu.Unlock()
@@ -25,10 +24,9 @@ func monitor(c *conn, _ [][]byte) {
 
 // unmonitor ends that.
 func (c *conn) unmonitor() {
-	if !c.monitors {
+	if !c.shared.monitor.Swap(false) {
 		return
 	}
-	c.monitors = false
 	s := c.srv
 	s.monitorMu.Lock()
 	defer s.monitorMu.Unlock()

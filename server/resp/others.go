@@ -26,10 +26,14 @@ import (
 //	pause millis all         OK, after CLIENT PAUSE has begun there; all is true or false
 //	unpause                  OK
 //	failover term            null; from the leader of that term an error text, empty if it has handed over
+//	client list|kill|unblock the reply to that CLIENT request, for the connections there
+//	replicas index           null; from the leader, how many followers have that entry on disk
 
 // askTimeout is how long the others are waited for: a node that hangs makes an answer
 // incomplete, and not late.
 const askTimeout = 500 * time.Millisecond
+
+const errQuestion = "ERR a question that this version doesn't know"
 
 // others asks the servers of the other nodes.
 func (s *Server) others(question ...string) []wire.Value {
@@ -93,6 +97,10 @@ func (s *Server) Answer(question []byte) []byte {
 		w.Status("OK")
 	case word == "failover" && len(args) == 1:
 		s.answerFailover(&w, args[0].Text())
+	case word == "client" && len(args) > 0:
+		s.answerClient(&w, q.Array)
+	case word == "replicas" && len(args) == 1:
+		s.answerReplicas(&w, args[0].Text())
 	case word == "events":
 		if len(args) == 2 {
 			s.adoptEvents(args)
@@ -102,7 +110,7 @@ func (s *Server) Answer(question []byte) []byte {
 		w.BulkString(strconv.FormatInt(e.version, 10))
 		w.BulkString(e.String())
 	default:
-		w.Error("ERR a question that this version doesn't know")
+		w.Error(errQuestion)
 	}
 	return w.Bytes()
 }

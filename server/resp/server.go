@@ -78,6 +78,7 @@ func (s *seldom) may(now time.Time) bool {
 // stats are counters for INFO and metrics.
 type stats struct {
 	timedWaits                                  atomic.Int64  // clients blocked with a timeout
+	replicaWaits                                atomic.Int64  // clients blocked in WAIT
 	reads, writes                               atomic.Uint64 // calls on sockets, since CONFIG RESETSTAT
 	expiredAtReset, evictedAtReset, peakMemory  atomic.Uint64
 	accepted, refused, commands, protocol, slow atomic.Uint64
@@ -103,8 +104,8 @@ func New(cfg Config, b Backend, a Admin) *Server {
 	s := &Server{
 		cfg: cfg, access: cfg.Access, backend: b, admin: a,
 		env: cfg.newEnv(), ok: []byte(replyOK), pong: []byte(replyPong),
-		clock: time.Now(),
-		lns:   make(map[net.Listener]struct{}), conns: make(map[*conn]struct{}), quit: make(chan struct{}),
+		clock: time.Now(), lastID: cfg.firstClientID(),
+		lns: make(map[net.Listener]struct{}), conns: make(map[*conn]struct{}), quit: make(chan struct{}),
 	}
 	s.table, s.hub = s.commands(), newHub(s)
 	s.env.RemoteCursor, s.env.BelowLevel = s.remoteCursor, s.belowLevel
@@ -305,7 +306,7 @@ func (s *Server) sizes() *Sizes { return (*Sizes)(s.env.Sizes()) }
 // newEnv returns the environment in which a server with this configuration parses commands.
 func (c Config) newEnv() *command.Env {
 	env := &command.Env{
-		Databases: c.Databases, Now: c.now, Cursors: command.NewCursors(),
+		Databases: c.Databases, Now: c.now, Cursors: command.NewCursors(c.CursorBytes),
 		Frequency: c.Frequency, ReadsCounted: c.Scripts != nil, BelowLevel: func(uint32) bool { return false },
 	}
 	env.SetSizes(command.Sizes{Key: c.KeyBytes, Value: c.ValueBytes, Command: c.CommandBytes})

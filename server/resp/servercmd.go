@@ -6,13 +6,12 @@ import (
 
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/resp/internal/command"
-	"github.com/raftkv/raftkv/statemachine"
 )
 
 func init() { register(nodeCommands) }
 
 // nodeCommands are about this node as a whole.
-func nodeCommands(s *Server) []row {
+func nodeCommands(*Server) []row {
 	return []row{
 		{Spec: command.Spec{Name: "bgsave", Arity: -1,
 			Flags: command.Local | command.Admin | command.Loading | command.NoScript, Group: "server", Since: "1.0.0",
@@ -76,15 +75,6 @@ func nodeCommands(s *Server) []row {
 			}, inScript: func(h *host, w *wire.Writer, _ [][]byte) {
 				writeTime(w, int64(h.view.Wall())/1000) // log time stands still while a script runs
 			}},
-		{Spec: command.Spec{Name: "wait", Arity: 3, Flags: command.Read | command.NoData | command.NoScript,
-			ACL: command.CatConnection, Group: "generic", Since: "3.0.0", Cost: "O(1)", Syntax: "numreplicas timeout",
-			Summary: "Return how many replicas have this connection's writes on disk; always enough for a quorum, and never waits for more",
-			Parse:   parseWait, Reply: s.replyWait}},
-		{Spec: command.Spec{Name: "waitaof", Arity: 4, Flags: command.Read | command.NoData | command.NoScript,
-			ACL: command.CatConnection | command.CatBlocking, Group: "generic", Since: "7.2.0", Cost: "O(1)",
-			Syntax:  "numlocal numreplicas timeout",
-			Summary: "Return 1 and the result of WAIT: acknowledged writes are already synced on a quorum",
-			Parse:   parseWaitAOF, Reply: s.replyWaitAOF}},
 	}
 }
 
@@ -139,52 +129,4 @@ func shutdown(c *conn, args [][]byte) {
 	c.srv.cfg.Log.Warn("shut down by a client", "remote", c.nc.RemoteAddr().String(), "user", c.user.Name())
 	c.srv.cfg.Stop()
 	c.w.Status("OK") // Redis answers nothing, because it is gone; we are busy handing over
-}
-
-// parseWait is a read, so that it comes behind the earlier writes of the connection.
-func parseWait(r *command.Request) string {
-	n, ok := wire.ParseInt(r.Args[1])
-	timeout, ok2 := wire.ParseInt(r.Args[2])
-	switch {
-	case !ok || n < 0:
-		return command.ErrInteger
-	case !ok2:
-		return "ERR timeout is not an integer or out of range"
-	case timeout < 0:
-		return "ERR timeout is negative"
-	}
-	r.Cmd.Op, r.Stale = statemachine.OpDBSize, false
-	return ""
-}
-
-// replyWait counts the nodes that have all that was committed. The leader knows;
-// others know that a majority has it.
-func (s *Server) replyWait(_ *command.Env, w *wire.Writer, _ statemachine.Result, _ uint64) {
-	st := s.backend.Status()
-	voters, have := 0, 0
-	for _, m := range st.Members {
-		if !m.Learner {
-			voters++
-		}
-		if m.ID != st.ID && m.Match >= st.CommitIndex && m.Match > 0 {
-			have++
-		}
-	}
-	w.Int(int64(max(have, voters/2)))
-}
-
-func parseWaitAOF(r *command.Request) string {
-	if n, ok := wire.ParseInt(r.Args[1]); !ok {
-		return command.ErrInteger
-	} else if n != 0 && n != 1 {
-		return "ERR value is out of range, value must between 0 and 1"
-	}
-	r.Args = r.Args[1:]
-	return parseWait(r)
-}
-
-func (s *Server) replyWaitAOF(env *command.Env, w *wire.Writer, res statemachine.Result, aux uint64) {
-	w.Array(2)
-	w.Int(1)
-	s.replyWait(env, w, res, aux)
 }

@@ -87,11 +87,11 @@ func TestWaitTellsWhoHasIt(t *testing.T) {
 		})
 	}
 	members("leader", 0, 0)
-	k.expect(":1", "wait 2 0")
+	k.expect(":1", "wait 2 1")
 	members("leader", 1, 1)
 	k.expect(":2", "wait 2 0")
 	members("follower", 0, 0, 0, 0)
-	k.expect(":2", "wait 5 0")
+	k.expect(":2", "wait 5 1")
 }
 
 func TestMonitor(t *testing.T) {

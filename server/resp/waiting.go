@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/node"
-	wire "github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
@@ -263,33 +261,4 @@ func (c *conn) watch(known <-chan struct{}, until time.Time, interruptible bool)
 			return false
 		}
 	}
-}
-
-// clientUnblock is CLIENT UNBLOCK.
-func clientUnblock(c *conn, args [][]byte) {
-	how := int32(unblockTimeout)
-	switch {
-	case len(args) > 4:
-		c.w.Error(command.ErrSyntax)
-		return
-	case len(args) == 4 && command.Is(args[3], "error"):
-		how = unblockError
-	case len(args) == 4 && !command.Is(args[3], "timeout"):
-		c.w.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
-		return
-	}
-	id, ok := wire.ParseInt(args[2])
-	if !ok {
-		c.w.Error(command.ErrInteger)
-		return
-	}
-	ended := int64(0)
-	for _, o := range c.srv.connections() {
-		if o.id == uint64(id) && o.waiting.now.Load() {
-			o.waiting.unblock.Store(how)
-			o.nc.SetReadDeadline(time.Unix(1, 0))
-			ended = 1
-		}
-	}
-	c.w.Int(ended)
 }

@@ -201,26 +201,43 @@ func (c *conn) countWrite(n int) {
 }
 
 // sendBytes writes b. It gives up when the client takes no byte for WriteTimeout.
+//
+// A subscriber has no timeout. While it works through a full receive buffer, TCP may show no progress for
+// minutes; and the limits of the backlog bound its memory.
 func (c *conn) sendBytes(b []byte) bool {
-	if c.try != nil { // the usual case needs no deadline
-		n := c.try(b)
-		c.countWrite(n)
-		b = b[n:]
-	}
+	b = b[c.trySend(b):] // the usual case needs no deadline
 	for len(b) > 0 {
 		patience := time.Duration(c.srv.patient.Load())
-		c.nc.SetWriteDeadline(time.Now().Add(patience))
+		if c.shared.subscriber() || c.shared.monitor.Load() {
+			c.nc.SetWriteDeadline(time.Time{})
+		} else {
+			c.nc.SetWriteDeadline(time.Now().Add(patience))
+		}
 		n, err := c.nc.Write(b[:min(len(b), writeChunk)])
 		c.countWrite(n)
+		timedOut := errors.Is(err, os.ErrDeadlineExceeded)
+		if timedOut && n == 0 {
+			n = c.trySend(b) // Linux wakes a writer only when a large part of the send buffer is free
+		}
 		b = b[n:]
-		if err == nil || n > 0 && errors.Is(err, os.ErrDeadlineExceeded) {
+		if err == nil || timedOut && n > 0 {
 			continue
 		}
-		if errors.Is(err, os.ErrDeadlineExceeded) {
+		if timedOut {
 			c.srv.stats.slow.Add(1)
 			c.srv.cfg.Log.Warn("client is not reading replies; connection closed", "remote", c.nc.RemoteAddr().String(), "after", patience)
 		}
 		return false
 	}
 	return true
+}
+
+// trySend writes as much of b as the socket takes without blocking, and returns that count.
+func (c *conn) trySend(b []byte) int {
+	if c.try == nil {
+		return 0
+	}
+	n := c.try(b)
+	c.countWrite(n)
+	return n
 }

@@ -17,7 +17,7 @@ func (d *daemon) clientConfig() resp.Config {
 	c := d.cfg
 	return resp.Config{
 		Memory: d.limit.memory, RequestBytes: d.shares.requestBytes(), ScriptBytes: d.shares.scriptBytes(),
-		Frequency: d.limit.frequency,
+		Frequency: d.limit.frequency, CursorBytes: max(d.shares.share(64), 4<<20),
 		CallBytes: d.shares.conversionBytes(), MakeRoom: d.shares.makeRoom, MessageBytes: d.shares.messageBytes(),
 		ReplyBytes: func() int64 { return d.pressure.maxReplyBytes(d.limit.memory().Used) },
 		MustYield:  d.pressure.mustYield, MayConnect: d.pressure.mayConnect,

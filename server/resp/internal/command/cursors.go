@@ -12,11 +12,10 @@ import (
 // connection may use a cursor, because clients have pools. It stays valid until its successor has been used, so
 // that a client can retry after a lost reply.
 //
-// Above max cursors or maxCursorBytes of keys, the least recently used cursor is dropped.
+// Above their memory limit, the least recently used cursor is dropped.
 type Cursors struct {
 	mu    sync.Mutex
-	max   int
-	left  int // bytes of keys that are still free
+	left  int // bytes that are still free
 	byID  map[uint64]*list.Element
 	order *list.List // of cursor, oldest use first
 	draw  func() uint64
@@ -28,18 +27,17 @@ type cursor struct {
 	after string
 }
 
-// Limits of the cursors of one node.
 const (
-	MaxCursors     = 16384
-	maxCursorBytes = 16 << 20
+	// CursorOverhead is about the memory of a cursor without its key: map slot, list element and value.
+	CursorOverhead = 128
 	// cursorBits keeps a cursor exact in clients that hold numbers as doubles.
 	cursorBits = 53
 )
 
-// NewCursors returns an empty set of cursors.
-func NewCursors() *Cursors {
+// NewCursors returns an empty set of cursors that takes at most maxBytes of memory.
+func NewCursors(maxBytes int) *Cursors {
 	return &Cursors{
-		max: MaxCursors, left: maxCursorBytes,
+		left: maxBytes,
 		byID: make(map[uint64]*list.Element), order: list.New(),
 		draw: func() uint64 { return rand.Uint64()>>(64-cursorBits) | 1<<(cursorBits-1) },
 	}
@@ -69,8 +67,8 @@ func (c *Cursors) next(prev uint64, after string) uint64 {
 		id = c.draw()
 	}
 	c.byID[id] = c.order.PushBack(cursor{id, prev, after})
-	c.left -= len(after)
-	for c.order.Len() > c.max || c.left < 0 && c.order.Len() > 1 {
+	c.left -= CursorOverhead + len(after)
+	for c.left < 0 && c.order.Len() > 1 {
 		c.drop(c.order.Front())
 	}
 	return id
@@ -81,6 +79,6 @@ func (c *Cursors) drop(e *list.Element) {
 		return
 	}
 	old := c.order.Remove(e).(cursor)
-	c.left += len(old.after)
+	c.left += CursorOverhead + len(old.after)
 	delete(c.byID, old.id)
 }

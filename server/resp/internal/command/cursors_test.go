@@ -7,7 +7,7 @@ import (
 
 // A cursor lives until the next but one was drawn from it, and no longer.
 func TestCursors(t *testing.T) {
-	c := NewCursors()
+	c := NewCursors(1 << 20)
 	n := uint64(100)
 	c.draw = func() uint64 { n++; return n }
 	expect := func(id uint64, want string) {
@@ -26,7 +26,7 @@ func TestCursors(t *testing.T) {
 	expect(three, "c")
 	expect(99, "")
 
-	c.max = 2
+	c.left = 0
 	other := c.next(0, "z")
 	expect(two, "")
 	expect(other, "z")
@@ -39,7 +39,7 @@ func TestCursors(t *testing.T) {
 
 // A drawn cursor is exact in a double and never 0.
 func TestDrawnCursors(t *testing.T) {
-	c := NewCursors()
+	c := NewCursors(1 << 20)
 	for range 1000 {
 		if id := c.draw(); id == 0 || uint64(float64(id)) != id || id >= 1<<cursorBits {
 			t.Fatal(id)
