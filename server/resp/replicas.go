@@ -117,7 +117,8 @@ func waitForReplicas(c *conn, args [][]byte) bool {
 	defer s.stats.replicaWaits.Add(-1)
 	text, stop := "", false
 	for pause := firstReplicaPause; ; pause = min(2*pause, lastReplicaPause) {
-		have = max(have, s.countReplicas(uint64(rep.Index), min(time.Until(deadline), askTimeout)))
+		// A question waits for every node, so one that hangs must not use up the timeout.
+		have = max(have, s.countReplicas(uint64(rep.Index), min(time.Until(deadline), 5*pause)))
 		text, stop = c.disturbed()
 		left := time.Until(deadline)
 		if stop || left <= 0 || c.closing() || have >= min(want, int64(len(s.backend.Status().Members)-1)) {
