@@ -152,13 +152,33 @@ const (
 // bitOp stores a combination of values; shorter ones go on with zeros. An empty
 // result removes the destination.
 func (ex *executor) bitOp(c *Command, _ *item, dst []byte) []byte {
-	s, key := ex.st, c.Args[0]
 	if c.Num < BitAnd || c.Num > BitNot {
 		return appendError(dst, errSyntax)
 	}
 	if c.Num == BitNot && len(c.Args) != 2 {
 		return appendError(dst, "ERR BITOP NOT must be called with a single source key.")
 	}
+	return ex.storeBits(c, dst, foldBits)
+}
+
+func foldBits(op int64, out []byte, sources []collection.Content) {
+	for i, v := range sources {
+		for at, piece := range v.Pieces(0, int(v.Bytes())) {
+			if i == 0 && op != BitNot {
+				copy(out[at:], piece)
+			} else {
+				combineBits(op, out[at:], piece)
+			}
+		}
+		if op == BitAnd {
+			clear(out[v.Bytes():])
+		}
+	}
+}
+
+// storeBits stores what combine writes into out, which is zero and as long as the longest source.
+func (ex *executor) storeBits(c *Command, dst []byte, combine func(op int64, out []byte, sources []collection.Content)) []byte {
+	s, key := ex.st, c.Args[0]
 	var sources []collection.Content
 	size := 0
 	for _, k := range c.Args[1:] {
@@ -183,18 +203,7 @@ func (ex *executor) bitOp(c *Command, _ *item, dst []byte) []byte {
 		}
 	}
 	out := make([]byte, size)
-	for i, v := range sources {
-		for at, piece := range v.Pieces(0, int(v.Bytes())) {
-			if i == 0 && c.Num != BitNot {
-				copy(out[at:], piece)
-			} else {
-				combineBits(c.Num, out[at:], piece)
-			}
-		}
-		if c.Num == BitAnd {
-			clear(out[v.Bytes():])
-		}
-	}
+	combine(c.Num, out, sources)
 	s.SetString(it, key, out, 0, "set")
 	return appendInt(dst, int64(size))
 }

@@ -36,17 +36,22 @@ func init() {
 	})
 }
 
-func (ex *executor) hexpire(c *Command, it *item, dst []byte) []byte {
-	s := ex.st
-	deadline, passed, fault := s.requestedDeadline(c)
+// fieldDeadline is requestedDeadline for hash fields. passed reports a deadline that deletes them.
+func (s *state) fieldDeadline(c *Command) (deadline int64, passed bool, fault string) {
+	deadline, passed, fault = s.requestedDeadline(c)
 	if fault == "" && s.toWall(deadline) > maxFieldExpiry {
 		fault = errExpire
 	}
+	return deadline, passed || deadline <= s.NowMillis(), fault
+}
+
+func (ex *executor) hexpire(c *Command, it *item, dst []byte) []byte {
+	deadline, passed, fault := ex.st.fieldDeadline(c)
 	if fault != "" {
 		return appendError(dst, fault)
 	}
 	event, success := "hexpire", int64(fieldChanged)
-	if passed || deadline <= s.NowMillis() {
+	if passed {
 		event, success = "hdel", fieldDeleted
 	}
 	return ex.setFieldTTLs(c, it, deadline, event, dst, func(old int64) int64 {

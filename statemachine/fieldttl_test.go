@@ -43,7 +43,18 @@ func TestFieldTTLsAgainstModel(t *testing.T) {
 		h := live(key)
 		old, there := h[name]
 		var c Command
-		switch n := rnd.IntN(20); {
+		switch n := rnd.IntN(24); {
+		case n == 20:
+			c, h[name] = cmd(OpHSetEx, key, name, "1").with(at, FlagAt), at
+		case n == 21:
+			c, h[name] = cmd(OpHSetEx, key, name, "1").with(0, FlagKeepTTL), old
+		case n == 22:
+			if c = cmd(OpHGetEx, key, name).with(at, FlagAt); there {
+				h[name] = at
+			}
+		case n == 23:
+			c = cmd(OpHGetDel, key, name)
+			delete(h, name)
 		case n < 5:
 			c, h[name] = cmd(OpHSet, key, name, "1"), 0
 		case n < 8:
@@ -66,8 +77,8 @@ func TestFieldTTLsAgainstModel(t *testing.T) {
 			}
 		}
 		r.m.Apply(r.entry(AppendCommand(nil, c.In(db))), nil)
-		for _, ks := range r.m.st.Databases() {
-			ks.Keys().Scan(func(it *item) bool {
+		if r.m.st.NextDeadline() <= r.m.st.NowMillis() {
+			r.m.st.database(db).Keys().Scan(func(it *item) bool {
 				if r.m.st.FieldsDue(it) {
 					key, unswept = it.Key(), unswept+1
 				}

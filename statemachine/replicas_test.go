@@ -35,6 +35,7 @@ func (g *generator) mixedCommand(m *Machine) Command {
 		cmd(OpMemory, key), cmd(OpDump, key), cmd(OpDatabases), cmd(OpRandomKey).with(ttl),
 		cmd(OpSetRange, "refused", "x").with(400 << 20),
 	}
+	choices = append(choices, g.redis8Commands(m, db, key, name, ttl)...)
 	return choices[g.draw("command", len(choices))].In(db)
 }
 

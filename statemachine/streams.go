@@ -134,7 +134,7 @@ func openID(text []byte) (ms []byte, open bool) {
 
 // trimOf reads what OpXAdd and OpXTrim say of trimming.
 func trimOf(c *Command, bound []byte) (t stream.Trim, ok bool) {
-	t = stream.Trim{Whole: c.Flags&FlagWhole != 0, Limit: int64(c.Seq)}
+	t = stream.Trim{Whole: c.Flags&FlagWhole != 0, Limit: int64(c.Seq), References: referencesOf(c.Flags)}
 	switch c.Flags & (FlagMaxLen | FlagMinID) {
 	case 0:
 		return t, true

@@ -12,7 +12,7 @@ import (
 func init() {
 	const ttl = FlagKeepTTL | FlagIn | FlagAt
 	register([]operation{
-		{op: OpSet, name: "set", level: 1, class: classWrite, flags: ttl | FlagNX | FlagXX | FlagGet | FlagEq, least: 2, most: 3, strings: setReads,
+		{op: OpSet, name: "set", level: 1, class: classWrite, flags: ttl | FlagNX | FlagXX | FlagGet | FlagEq | FlagNot | FlagDigest, needs: flagNeeds(FlagNot|FlagDigest, 6), least: 2, most: 3, strings: setReads,
 			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*executor).set},
 		{op: OpSetV, name: "setv", level: 1, class: classWrite, flags: ttl, least: 2, most: 2,
 			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*executor).setVersion},
@@ -70,12 +70,17 @@ func (ex *executor) set(c *Command, _ *item, dst []byte) []byte {
 		return dst
 	}
 	it := s.FindForWrite(key)
+	met := allowsPresence(c.Flags, it != nil)
+	if c.Flags&FlagEq != 0 {
+		if met, fault = s.compare(c.Flags, it, c.Args[2]); fault != "" {
+			return appendError(dst, fault)
+		}
+	}
 	get := c.Flags&FlagGet != 0
 	if get {
 		dst = appendValue(dst, it, it != nil)
 	}
-	if c.Flags&FlagNX != 0 && it != nil || c.Flags&FlagXX != 0 && it == nil ||
-		c.Flags&FlagEq != 0 && (it == nil || !it.Equals(c.Args[2])) {
+	if !met {
 		if !get {
 			dst = appendNil(dst)
 		}

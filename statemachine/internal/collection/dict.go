@@ -264,6 +264,12 @@ func (d Dict) Get(name []byte) (value []byte, ok bool) {
 	return value, ok
 }
 
+// Has reports whether a name is there.
+func (d Dict) Has(name []byte) bool {
+	_, ok := d.Get(name)
+	return ok
+}
+
 // set gives a name a value and tells whether the name is new.
 func (d Dict) set(name, value []byte) bool {
 	if d.Large != nil {

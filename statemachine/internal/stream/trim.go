@@ -16,6 +16,8 @@ type Trim struct {
 	Limit int64    // entries at most; 0 is no limit
 	Len   int64    // so many may stay
 	From  ID       // entries from this one on stay
+
+	References References
 }
 
 // done tells whether the length is what it shall be.
@@ -44,7 +46,7 @@ func (t *Trim) cut(s *Stream, c *chunk) (all []Entry) {
 	return all
 }
 
-// Changes tells whether trim would do anything.
+// Changes tells whether a trim with KeepRef would do anything.
 func (t *Trim) Changes(s *Stream) bool {
 	c, ok := s.chunks.Min()
 	return ok && t.By != 0 && !t.done(s) && (t.Limit == 0 || int64(c.live) <= t.Limit) && (t.drops(s, c) || len(t.cut(s, c)) > 0)
@@ -52,6 +54,9 @@ func (t *Trim) Changes(s *Stream) bool {
 
 // Trim removes entries from the beginning and tells how many. What Redis counts as removed by XDEL it leaves alone.
 func (s *Stream) Trim(t *Trim) (gone int64) {
+	if t.By != 0 && t.References != KeepRef {
+		return s.trimReferenced(t)
+	}
 	for t.By != 0 && !t.done(s) {
 		c, ok := s.chunks.Min()
 		if !ok || t.Limit != 0 && gone+int64(c.live) > t.Limit {

@@ -2,6 +2,7 @@ package command
 
 import (
 	"slices"
+	"strings"
 
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/statemachine"
@@ -24,7 +25,7 @@ func bitCommands() []Spec {
 			Summary: "Find the first bit that is 0 or 1", Parse: parseBitPos},
 		{Name: "bitop", Arity: -4, Flags: Write | DenyOOM, Keys: KeyAt(2, OW|Update).And(KeyRange(3, -1, 1, RO|Access)),
 			Group: "bitmap", Since: "2.6.0", Cost: "O(n) in the bytes of all values",
-			Syntax:  "AND | OR | XOR | NOT destkey key [key ...]",
+			Syntax:  "AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE destkey key [key ...]",
 			Summary: "Store the result of a bitwise operation; returns its length", Parse: parseBitOp},
 		{Name: "bitfield", Arity: -2, Flags: Write | DenyOOM, Keys: KeyAt(1, RW|Access|Update|Variable),
 			FindKeys: bitfieldKey, Group: "bitmap", Since: "3.2.0", Cost: "O(log n) for each field",
@@ -160,14 +161,29 @@ func parseBitOp(r *Request) string {
 		r.Cmd.Num = statemachine.BitXor
 	case Is(op, "not"):
 		r.Cmd.Num = statemachine.BitNot
+	case Is(op, "diff"):
+		r.Cmd.Num = statemachine.BitDiff
+	case Is(op, "diff1"):
+		r.Cmd.Num = statemachine.BitDiff1
+	case Is(op, "andor"):
+		r.Cmd.Num = statemachine.BitAndOr
+	case Is(op, "one"):
+		r.Cmd.Num = statemachine.BitOne
 	default:
 		return ErrSyntax
 	}
 	if r.Cmd.Num == statemachine.BitNot && len(r.Args) != 4 {
 		return "ERR BITOP NOT must be called with a single source key."
 	}
+	op := statemachine.OpBitOp
+	if r.Cmd.Num > statemachine.BitNot {
+		if r.Cmd.Num != statemachine.BitOne && len(r.Args) < 5 {
+			return "ERR BITOP " + strings.ToUpper(string(r.Args[1])) + " must be called with at least two source keys."
+		}
+		op = statemachine.OpBitCompare
+	}
 	r.Args = r.Args[1:]
-	return allKeys(statemachine.OpBitOp)(r)
+	return allKeys(op)(r)
 }
 
 // bitfieldKey visits the key of BITFIELD, which only SET and INCRBY write.

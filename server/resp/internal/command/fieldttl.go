@@ -46,20 +46,29 @@ func fieldTTLCommands() []Spec {
 
 func parseHExpire(flag statemachine.Flags, scale int64) Parser {
 	return func(r *Request) string {
-		n, ok := wire.ParseInt(r.Args[2])
-		switch {
-		case !ok:
-			return ErrInteger
-		case n < 0:
-			return "ERR invalid expire time, must be >= 0"
+		if text := r.fieldExpiry(r.Args[2], scale); text != "" {
+			return text
 		}
 		rest, condition := r.Args[3:], expireCondition(r.Args[3])
 		if condition != 0 {
 			rest = rest[1:]
 		}
-		r.Cmd.Flags, r.Cmd.Num = flag|condition, min(n, math.MaxInt64/scale)*scale // the state machine refuses a time that is too late
+		r.Cmd.Flags = flag | condition
 		return r.fields(statemachine.OpHExpire, rest, "ERR Parameter `numFields` should be greater than 0")
 	}
+}
+
+// fieldExpiry parses an expiry time in units of scale milliseconds into Cmd.Num.
+func (r *Request) fieldExpiry(number []byte, scale int64) string {
+	n, ok := wire.ParseInt(number)
+	switch {
+	case !ok:
+		return ErrInteger
+	case n < 0:
+		return "ERR invalid expire time, must be >= 0"
+	}
+	r.Cmd.Num = min(n, math.MaxInt64/scale) * scale // the state machine refuses a time that is too late
+	return ""
 }
 
 const fieldsSyntax = " FIELDS numfields field [field ...]"

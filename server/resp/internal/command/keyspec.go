@@ -111,7 +111,7 @@ func (c *Spec) EachKey(args [][]byte, visit KeyVisitor) {
 			if !ok || n < 1 || n >= int64(len(args)-first) {
 				return // none, or the parser rejects the request
 			}
-			first, last = first+1, first+int(n)
+			first, last = first+1, first+1+int(n-1)*k.Step
 		case last < 0:
 			last += len(args)
 		}

@@ -15,7 +15,7 @@ func streamCommands() []Spec {
 	return []Spec{
 		{Name: "xadd", Arity: -5, Flags: Write | DenyOOM | Fast, Keys: KeyAt(1, RW|Update), Group: "stream",
 			Since: "5.0.0", Cost: "O(1), and O(n) in the entries that are trimmed",
-			Syntax:  "key [NOMKSTREAM] [MAXLEN|MINID [=|~] threshold [LIMIT count]] *|id field value [field value ...]",
+			Syntax:  "key [NOMKSTREAM] " + referencesSyntax + " [MAXLEN|MINID [=|~] threshold [LIMIT count]] *|id field value [field value ...]",
 			Summary: "Append an entry; returns its ID", Parse: parseXAdd},
 		{Name: "xlen", Arity: 2, Flags: Read | Fast, Keys: KeyAt(1, RO), Group: "stream", Since: "5.0.0", Cost: "O(1)",
 			Syntax: "key", Summary: "Count the entries", Parse: oneKey(statemachine.OpXLen)},
@@ -30,13 +30,13 @@ func streamCommands() []Spec {
 			Cost: "O(1) for each ID", Syntax: "key id [id ...]", Summary: "Remove entries; returns how many existed",
 			Parse: KeyAnd(statemachine.OpXDel)},
 		{Name: "xtrim", Arity: -4, Flags: Write, Keys: KeyAt(1, RW|Delete), Group: "stream", Since: "5.0.0",
-			Cost: "O(n) in the entries removed", Syntax: "key MAXLEN|MINID [=|~] threshold [LIMIT count]",
+			Cost: "O(n) in the entries removed", Syntax: "key MAXLEN|MINID [=|~] threshold [LIMIT count] " + referencesSyntax,
 			Summary: "Remove the oldest entries; returns how many", Parse: func(r *Request) string {
 				_, bound, text := parseTrim(r, false)
 				if text != "" {
 					return text
 				}
-				r.Cmd.Op = statemachine.OpXTrim
+				r.Cmd.Op = trimOp(r.Cmd.Flags, statemachine.OpXTrim, statemachine.OpXTrimRefs)
 				r.Cmd.Args = append(r.Cmd.Args, r.Args[1], bound)
 				return r.CheckKey(r.Args[1])
 			}},
@@ -65,11 +65,14 @@ const trimLimit = 10_000
 
 // parseTrim parses the options of XADD and XTRIM. at is the index of XADD's ID.
 func parseTrim(r *Request, add bool) (at int, bound []byte, text string) {
-	c, limited := &r.Cmd, false
+	c, limited, chosen := &r.Cmd, false, false
 	const either = statemachine.FlagMaxLen | statemachine.FlagMinID
 	for at = 2; at < len(r.Args); at++ {
 		word, more := r.Args[at], len(r.Args)-1-at
+		references, isReferences := referencesOption(word)
 		switch {
+		case isReferences && !chosen:
+			c.Flags, chosen = c.Flags|references, true
 		case add && string(word) == "*":
 			return at, bound, trimFault(c, add, limited)
 		case (Is(word, "maxlen") || Is(word, "minid")) && more > 0:
@@ -150,7 +153,7 @@ func parseXAdd(r *Request) string {
 	if id, ok := statemachine.ParseStreamID(r.Args[at], 0); ok && id == (statemachine.StreamID{}) {
 		return errZeroID
 	}
-	r.Cmd.Op = statemachine.OpXAdd
+	r.Cmd.Op = trimOp(r.Cmd.Flags, statemachine.OpXAdd, statemachine.OpXAddRefs)
 	r.Cmd.Args = append(append(r.Cmd.Args, r.Args[1], r.Args[at], bound), r.Args[at+1:]...)
 	return r.CheckKey(r.Args[1])
 }

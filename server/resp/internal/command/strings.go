@@ -19,7 +19,7 @@ func stringCommands() []Spec {
 			Parse: oneKey(statemachine.OpGet)},
 		{Name: "set", Arity: -3, Flags: Write | DenyOOM, Keys: KeyAt(1, RW|Access|Update|Variable), FindKeys: setKey,
 			Group: "string", Since: "1.0.0", Cost: "O(1)",
-			Syntax:  "key value [NX | XX | IFEQ comparison-value] [GET] [EX seconds | PX milliseconds | EXAT unix-seconds | PXAT unix-milliseconds | KEEPTTL]",
+			Syntax:  "key value [NX | XX | " + comparisonSyntax + "] [GET] [" + expirySyntax + " | KEEPTTL]",
 			Summary: "Set the value of a key", Parse: parseSet},
 		{Name: "append", Arity: 3, Flags: Write | DenyOOM | Fast, Keys: KeyAt(1, RW|Insert), Group: "string",
 			Since: "2.0.0", Cost: "O(n) in the bytes added", Syntax: "key value",
@@ -154,18 +154,28 @@ func setKey(args [][]byte, visit KeyVisitor) {
 	use := OW | Update
 	if slices.ContainsFunc(args[3:], func(a []byte) bool { return Is(a, "get") }) {
 		use = RW | Access | Update
+	} else if slices.ContainsFunc(args[3:], isComparison) {
+		use = RW | Update
 	}
 	visit(1, use)
 }
 
-// parseSet checks all options before the expiry time, as Redis 7 does.
 func parseSet(r *Request) string {
+	r.Cmd.Op = statemachine.OpSet
+	r.Cmd.Args = append(r.Cmd.Args, r.Args[1], r.Args[2])
+	if text := r.setOptions(3, true); text != "" {
+		return text
+	}
+	return r.CheckKey(r.Args[1])
+}
+
+// setOptions parses the options of SET from argument first on; those that read the old value only if single is set.
+// It checks all options before the expiry time, as Redis does.
+func (r *Request) setOptions(first int, single bool) string {
 	const (
 		conditions = statemachine.FlagNX | statemachine.FlagXX | statemachine.FlagEq
 		expiries   = statemachine.FlagIn | statemachine.FlagAt | statemachine.FlagKeepTTL
 	)
-	r.Cmd.Op = statemachine.OpSet
-	r.Cmd.Args = append(r.Cmd.Args, r.Args[1], r.Args[2])
 	var number, which []byte
 	var scale int64
 	// An expiry option may be repeated, and the last one counts. Two different ones conflict.
@@ -179,7 +189,7 @@ func parseSet(r *Request) string {
 		r.Cmd.Flags |= flag
 		return true
 	}
-	for i := 3; i < len(r.Args); i++ {
+	for i := first; i < len(r.Args); i++ {
 		arg, ok := r.Args[i], true
 		switch {
 		case Is(arg, "nx"):
@@ -188,37 +198,32 @@ func parseSet(r *Request) string {
 		case Is(arg, "xx"):
 			ok = r.Cmd.Flags&(statemachine.FlagNX|statemachine.FlagEq) == 0
 			r.Cmd.Flags |= statemachine.FlagXX
-		case Is(arg, "ifeq") && i+1 < len(r.Args):
+		case single && isComparison(arg) && i+1 < len(r.Args):
+			how, _ := comparison(arg)
 			ok = r.Cmd.Flags&conditions == 0
 			i++
-			r.Cmd.Flags |= statemachine.FlagEq
+			r.Cmd.Flags |= statemachine.FlagEq | how
 			r.Cmd.Args = append(r.Cmd.Args, r.Args[i])
-		case Is(arg, "get"):
+		case single && Is(arg, "get"):
 			r.Cmd.Flags |= statemachine.FlagGet
 		case Is(arg, "keepttl"):
 			ok = r.Cmd.Flags&(statemachine.FlagIn|statemachine.FlagAt) == 0
 			r.Cmd.Flags |= statemachine.FlagKeepTTL
-		case Is(arg, "ex"):
-			ok = timed(&i, statemachine.FlagIn, 1000)
-		case Is(arg, "px"):
-			ok = timed(&i, statemachine.FlagIn, 1)
-		case Is(arg, "exat"):
-			ok = timed(&i, statemachine.FlagAt, 1000)
-		case Is(arg, "pxat"):
-			ok = timed(&i, statemachine.FlagAt, 1)
 		default:
-			ok = false
+			flag, per := expiryOption(arg)
+			ok = flag != 0 && timed(&i, flag, per)
 		}
 		if !ok {
 			return ErrSyntax
 		}
 	}
-	if scale != 0 {
-		if text := r.expiry(number, scale, "set"); text != "" {
-			return text
-		}
+	switch {
+	case scale == 0:
+		return ""
+	case single:
+		return r.expiry(number, scale, "set")
 	}
-	return r.CheckKey(r.Args[1])
+	return r.expiry(number, scale, "msetex")
 }
 
 // expiry parses a positive expiry time in units of scale milliseconds into Cmd.Num.
@@ -279,18 +284,11 @@ func (r *Request) expiryOptions(args [][]byte, other statemachine.Flags, word, n
 	var number, which []byte
 	var scale int64
 	for i := 0; i < len(args); i++ {
-		flag, per, arg := statemachine.FlagIn, int64(1), args[i]
-		switch {
-		case Is(arg, word):
+		arg := args[i]
+		flag, per := expiryOption(arg)
+		if Is(arg, word) {
 			flag = other
-		case Is(arg, "ex"):
-			per = 1000
-		case Is(arg, "px"):
-		case Is(arg, "exat"):
-			flag, per = statemachine.FlagAt, 1000
-		case Is(arg, "pxat"):
-			flag = statemachine.FlagAt
-		default:
+		} else if flag == 0 {
 			return ErrSyntax
 		}
 		if which != nil && !bytes.EqualFold(which, arg) {
@@ -413,3 +411,20 @@ func parseDelV(r *Request) string {
 
 // millisecondsToSeconds rounds as Redis does.
 func millisecondsToSeconds(ms int64) int64 { return int64((uint64(ms) + 500) / 1000) }
+
+// expiryOption returns the flag and the unit in milliseconds of EX, PX, EXAT or PXAT, and 0 for other words.
+func expiryOption(arg []byte) (flag statemachine.Flags, scale int64) {
+	switch {
+	case Is(arg, "ex"):
+		return statemachine.FlagIn, 1000
+	case Is(arg, "px"):
+		return statemachine.FlagIn, 1
+	case Is(arg, "exat"):
+		return statemachine.FlagAt, 1000
+	case Is(arg, "pxat"):
+		return statemachine.FlagAt, 1
+	}
+	return 0, 0
+}
+
+const expirySyntax = "EX seconds | PX milliseconds | EXAT unix-seconds | PXAT unix-milliseconds"
