@@ -282,3 +282,17 @@ func TestNodeThatKeepsLosingItsDiskBacksOff(t *testing.T) {
 	}
 	l.wantStep("persistent disk", true)
 }
+
+// A learner applies committed entries from memory, so it can be ready with nothing on its disk.
+func TestLearnerWithAStalledDiskReplacesNobody(t *testing.T) {
+	c, l, learner := replacing(t)
+	learner.hungDisk = true
+	l.client().submit("a")
+	c.tick(5)
+	learner.hungApplier = false
+	c.tick(200)
+	if !learner.r.Ready() {
+		t.Error("the learner is not ready")
+	}
+	l.wantMembers("n1=1 n2=2 n3=3 (n3=4)")
+}

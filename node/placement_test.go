@@ -100,3 +100,19 @@ func TestStoppingLeaderHandsOverByPriority(t *testing.T) {
 	c.tick(2)
 	c.wantLeader(3, 2)
 }
+
+// A node that reaches only the leader would depose it and then lose the election.
+func TestNodeWithoutAMajorityDoesNotGetLeadership(t *testing.T) {
+	c := newCluster(t, 5, func(cfg *Config) {
+		cfg.HealthLevel, cfg.Priority = 1, int(cfg.Raft.ID/5)
+		cfg.ClockOffset = func(raft.Time) []byte { return []byte("tick") }
+		cfg.Needs, cfg.PeerLevel = func([]byte) uint32 { return 1 }, func(raft.NodeID) uint32 { return 1 }
+	})
+	c.cut = func(from, to raft.NodeID) bool { return max(from, to) == 5 && min(from, to) != 1 }
+	c.elect(1)
+	c.tick(500)
+	c.wantLeader(1, 1)
+	c.cut = nil
+	c.tick(200)
+	c.wantLeader(5, 2)
+}

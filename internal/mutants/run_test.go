@@ -47,6 +47,7 @@ var rooms = []struct {
 	{"statemachine", stateMutants},
 	{"node", nodeMutants},
 	{"failover", failoverMutants},
+	{"joining", joinMutants},
 	{"scripts", scriptMutants},
 	{"lists", listMutants},
 	{"limits", limitMutants},
