@@ -191,9 +191,10 @@ func TestDeployPageWorksAsPrinted(t *testing.T) {
 func TestOperationsPageWorksAsPrinted(t *testing.T) {
 	page := blocks(t, "../docs/operations.md", "sh")
 	recovery := blocks(t, "../docs/backup.md", "sh")
-	replace, backup := page["Replace a node"], append(recovery["Backup and restore"], recovery["Copy of a data directory"]...)
+	automatic := page["Replace a node"]
+	replace, backup := page["Without auto_join"], append(recovery["Backup and restore"], recovery["Copy of a data directory"]...)
 	upgrade, renew := page["Rolling upgrade and rollback"], page["Certificates"]
-	if len(replace) != 3 || len(backup) != 6 || len(upgrade) != 1 || len(renew) != 1 || len(page["Rotate the CA"]) != 3 {
+	if len(automatic) != 2 || len(replace) != 3 || len(backup) != 6 || len(upgrade) != 1 || len(renew) != 1 || len(page["Rotate the CA"]) != 3 {
 		t.Fatalf("not all blocks of the page are played: %q", page)
 	}
 	const day = "2026-12-18"
@@ -202,12 +203,13 @@ func TestOperationsPageWorksAsPrinted(t *testing.T) {
 	if !strings.Contains(copied, day) || !strings.Contains(back, day) {
 		t.Fatalf("the copy of %q is not that of %q", backup[4], back)
 	}
-	out, _ := playMachines(t, func(on func(int, string) string) string {
+	out, logs := playMachines(t, func(on func(int, string) string) string {
 		return strings.Join([]string{
-			on(2, "sudo systemctl stop raftkv"), // as if it were lost
-			replace[0], on(2, replace[1]),
-			// People promote a node once it has caught up, and are refused before.
-			strings.Replace(replace[2], "raftkv member promote n2", "until raftkv member promote n2; do :; done", 1),
+			// People take longer than a new cluster needs to raise its version.
+			`until curl -sS --cacert ca.pem https://$a1:6481/status | grep '"level": [6-9]'; do sleep 0.1; done`,
+			on(2, automatic[0]), automatic[1],
+			on(2, "sudo systemctl stop raftkv\nsudo sed -i /auto_join/d /etc/raftkv/raftkv.yaml"), // as if it were lost
+			replace[0], on(2, replace[1]), replace[2],
 			renew[0],
 			strings.Join(page["Rotate the CA"], "\nraftkv get greeting\n"), "openssl verify -x509_strict -CAfile ca.pem n1/node.pem",
 			"cp raftkv $MACHINES/192.0.2.1/home/", on(1, upgrade[0]),
@@ -218,6 +220,9 @@ func TestOperationsPageWorksAsPrinted(t *testing.T) {
 			"export RAFTKV_ENDPOINTS=$a3:6479", "raftkv member list -o plain", "echo restored: $(raftkv get greeting)",
 		}, "\n")
 	})
+	if !strings.Contains(logs, "automatic join: promoting") {
+		t.Errorf("n2 did not join by itself:\n%s", logs)
+	}
 	for _, want := range []string{"n2 is a voter now", "\ndrilled: hello\n", "\nrestored: hello\n"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the page doesn't lead to %q:\n%s", want, out)
