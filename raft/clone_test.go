@@ -23,6 +23,7 @@ func busy(t *testing.T, steps int, each func(*rafttest.Cluster, *rafttest.Node, 
 		return cfg
 	})
 	for i := range steps {
+		c.Release, c.Tail = i > steps/2, 2
 		n := c.Nodes[rnd.IntN(len(c.Nodes))]
 		c.Do(n, func(r *raft.Raft) {
 			switch k := rnd.IntN(12); {
@@ -124,7 +125,7 @@ func TestStateCoversAllButTicks(t *testing.T) {
 	same := raft.Naming{ID: func(id raft.NodeID) raft.NodeID { return id }, Boot: func(b uint64) uint64 { return b }}
 	covers(t, func(r *raft.Raft) []byte { return r.AppendState(nil, same) }, []string{
 		"cfg.", "rand", "now", "elapsed", "timeout", "heard", "beat", "behind", "forgotten", "softSent.", "reason",
-		"log.bytes", // the sum of the entries
+		"log.bytes", "log.spanBytes", // sums
 		"w.seq", "w.done", "w.flight[].seq", "w.flight[].age", "w.slowest[]", "w.period", "w.ended",
 		"election.beat", "lead.transferTicks",
 		"lead.windows[].timely", "lead.windows[].silent", "lead.windows[].stuck", "lead.windows[].sent[].tick",

@@ -24,7 +24,7 @@ type Config struct {
 	MaxWriteBytes       int // entries in one Write, at least one entry
 	MaxWrites           int // writes under way to the disk: 1 in production, the simulator uses 3
 	MaxUncommittedBytes int // proposals above commit; at the bound Propose says ErrBusy
-	MaxRetainedBytes    int // the whole log in memory; at the bound a leader says ErrBusy and a follower takes no entries
+	MaxRetainedBytes    int // the log in memory; at the bound a leader says ErrBusy and a follower takes no entries
 }
 
 // DefaultConfig has every field but ID, Boot and Seed, for a tick of 10 ms.

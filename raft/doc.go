@@ -53,6 +53,9 @@
 // durable snapshot, on this node's disk and applied. Commits, elections and messages
 // never wait for the state machine. A read does, in the driver.
 //
+// Must the log fit into memory? No. A driver that can read its disk may call Release, and leave
+// committed entries out of Durable. It then asks Missing after each Output and answers with Loaded.
+//
 // What does Fetching(EntryID{}, 0) mean? That the fetch ended without a snapshot. The
 // leader then no longer counts on it, and offers one again with its next heartbeat.
 //

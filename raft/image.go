@@ -245,6 +245,7 @@ func codeWindow(c *coder, w *window) {
 		number(c, &s.bytes)
 		number(c, &s.tick)
 	})
+	list(c, &w.loaded, codeEntry)
 	number(c, &w.sentBytes)
 	number(c, &w.limit)
 	number(c, &w.timely)
@@ -262,6 +263,12 @@ func codeWindow(c *coder, w *window) {
 
 // codeLog is the entries of a log. What does not hang together has no place in one.
 func codeLog(c *coder, l *raftLog) {
+	list(c, &l.spans, func(c *coder, s *Span) {
+		c.id(&s.Last)
+		number(c, &s.Time)
+		number(c, &s.Bytes)
+	})
+	number(c, &l.spanBytes)
 	var entries []Entry
 	if c.write {
 		entries = l.all()
@@ -270,7 +277,7 @@ func codeLog(c *coder, l *raftLog) {
 	if c.write {
 		return
 	}
-	last := l.base.Index
+	last := l.head().Index
 	for i := range entries {
 		if entries[i].Index != last+1 {
 			c.fault("entry %d behind %d", entries[i].Index, last)
@@ -308,6 +315,7 @@ func (r *Raft) code(c *coder) {
 	number(c, &r.commit)
 	number(c, &r.handed)
 	number(c, &r.applied)
+	list(c, &r.replay, codeEntry)
 	list(c, &r.configs, codeConfiguration)
 	codeMeta(c, &r.snapshot)
 	optional(c, &r.compact, func(c *coder, k *compaction) {

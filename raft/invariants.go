@@ -48,11 +48,19 @@ func (r *Raft) Verify() {
 func (r *Raft) verifyLog() {
 	l := &r.log
 	prev, bytes, at := l.base, 0, l.baseTime
+	for _, s := range l.spans {
+		assert2(s.Last.Index > prev.Index && s.Last.Term >= prev.Term, "span up to %v behind %v", s.Last, prev)
+		prev, bytes = s.Last, bytes+s.Bytes
+	}
+	assert2(bytes == l.spanBytes, "spans have %d bytes, counted %d", bytes, l.spanBytes)
+	assert2(prev.Index <= r.commit, "released up to %v, commit is %d", prev, r.commit)
+	assert2(len(l.spans) == 0 || prev.Index <= r.w.stable, "released up to %v, stable is %d", prev, r.w.stable)
+	head, bytes := prev.Index, 0
 	last := l.last().Index
-	for i := l.base.Index + 1; i <= last; i++ {
+	for i := head + 1; i <= last; i++ {
 		e := l.at(i)
 		// The arguments of assert cost an allocation each, for every entry after every step.
-		if e.Index != prev.Index+1 || e.Term < prev.Term || i > l.base.Index+1 && e.Time < at {
+		if e.Index != prev.Index+1 || e.Term < prev.Term || i > head+1 && e.Time < at {
 			assert(false, "entry %v of time %d behind %v of time %d", e.EntryID, e.Time, prev, at)
 		}
 		prev, bytes, at = e.EntryID, bytes+e.size(), e.Time
@@ -75,12 +83,12 @@ func (r *Raft) verifyConfigs() {
 		}
 		assert2(c.index > r.configs[i-1].index, "configuration of %d behind that of %d", c.index, r.configs[i-1].index)
 		assert2(c.index <= r.log.last().Index, "configuration of %d, last is %v", c.index, r.log.last())
-		if c.index > r.log.base.Index {
+		if c.index > r.log.head().Index {
 			e := r.log.at(c.index)
 			assert2(e.Type == EntryConfig, "configuration of %v, which is of type %d", e.EntryID, e.Type)
 		}
 	}
-	for i := r.log.base.Index + 1; i <= r.log.last().Index; i++ {
+	for i := r.log.head().Index + 1; i <= r.log.last().Index; i++ {
 		e := r.log.at(i)
 		if e.Type != EntryConfig {
 			continue
@@ -170,8 +178,8 @@ func (r *Raft) verifyLead() {
 	}
 }
 
-// Log is the retained log: what stands before it, and its entries. For tests and checks; the
+// Log is the log in memory: what stands before it, and its entries. For tests and checks; the
 // entries must not be changed.
 func (r *Raft) Log() (base EntryID, entries []Entry) {
-	return r.log.base, r.log.all()
+	return r.log.head(), r.log.all()
 }

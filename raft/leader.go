@@ -369,12 +369,12 @@ const probeBytes = 1 << 10
 func (r *Raft) nextEntries(w *window) []Entry {
 	bytes := r.cfg.MaxAppendBytes
 	if w.probe {
-		if r.log.at(w.next).size() > probeBytes {
+		if w.next <= r.log.head().Index || r.log.at(w.next).size() > probeBytes {
 			return nil
 		}
 		bytes = min(bytes, probeBytes)
 	}
-	entries := r.log.slice(w.next, r.log.last().Index, bytes)
+	entries := r.entriesFrom(w.next, r.log.last().Index, bytes, w.loaded)
 	if w.full {
 		return entries[:takeable(entries)]
 	}

@@ -2,12 +2,11 @@ package raft
 
 import "slices"
 
-// raftLog is the retained log, whole, in memory (ARCHITECTURE: memory is bounded
-// because snapshots bound the log). It is in blocks: one slice of all would be copied
-// again and again while it grows, tens of megabytes in one step.
+// raftLog is the retained log. Its entries in memory are in blocks: one slice of all would be
+// copied again and again while it grows, tens of megabytes in one step. For spans see released.go.
 //
-//	base | base+1 ................................ last
-//	     | blocks[0] |       blocks[1]      | blocks[2] |
+//	base | base+1 ... head | head+1 ........................... last
+//	     |      spans      | blocks[0] |    blocks[1]    | blocks[2] |
 //
 // Slices of entries leave the core inside messages and writes, and others read
 // them later. So elements are never overwritten: cutting the tail clips the
@@ -19,7 +18,10 @@ type raftLog struct {
 	base     EntryID
 	baseTime Time
 	blocks   [][]Entry
-	bytes    int // sum of sizes
+	bytes    int // sum of the sizes in blocks
+
+	spans     []Span
+	spanBytes int // sum of their sizes
 }
 
 // blockLen is how many entries a block has: small enough to be copied between two
@@ -30,12 +32,15 @@ func (l *raftLog) last() EntryID {
 	if e := l.newest(); e != nil {
 		return e.EntryID
 	}
-	return l.base
+	return l.head()
 }
 
 func (l *raftLog) lastTime() Time {
 	if e := l.newest(); e != nil {
 		return e.Time
+	}
+	if n := len(l.spans); n > 0 {
+		return l.spans[n-1].Time
 	}
 	return l.baseTime
 }
@@ -57,11 +62,13 @@ func (l *raftLog) term(i Index) (Term, bool) {
 		return l.base.Term, true
 	case i < l.base.Index || i > l.last().Index:
 		return 0, false
+	case i <= l.head().Index:
+		return l.spans[l.spanOf(i)].Last.Term, true
 	}
 	return l.at(i).Term, true
 }
 
-// at returns the entry at i, which must lie in base+1..last.
+// at returns the entry at i, which must lie in head+1..last.
 func (l *raftLog) at(i Index) *Entry {
 	block, place := l.place(i)
 	return &l.blocks[block][place]
@@ -69,7 +76,7 @@ func (l *raftLog) at(i Index) *Entry {
 
 // place tells where the entry at i is.
 func (l *raftLog) place(i Index) (block, place int) {
-	p := uint64(i - l.base.Index - 1)
+	p := uint64(i - l.head().Index - 1)
 	n := uint64(len(l.blocks[0]))
 	if p < n {
 		return 0, int(p)
@@ -107,7 +114,7 @@ func (l *raftLog) truncate(i Index) {
 	for at := l.last().Index; at >= i; at-- {
 		l.bytes -= l.at(at).size()
 	}
-	if i == l.base.Index+1 {
+	if i == l.head().Index+1 {
 		l.blocks = nil
 		return
 	}
@@ -119,16 +126,25 @@ func (l *raftLog) truncate(i Index) {
 
 // compact drops the entries up to and with base.
 func (l *raftLog) compact(base EntryID) {
-	for i := l.base.Index + 1; i <= base.Index; i++ {
-		l.bytes -= l.at(i).size()
-	}
-	l.baseTime = l.at(base.Index).Time
-	if base.Index == l.last().Index {
-		l.base, l.blocks = base, nil
+	if base.Index <= l.head().Index {
+		l.compactSpans(base)
 		return
 	}
-	block, place := l.place(base.Index + 1)
-	l.base = base
+	l.baseTime = l.at(base.Index).Time
+	l.dropThrough(base.Index)
+	l.base, l.spans, l.spanBytes = base, nil, 0
+}
+
+// dropThrough drops the entries up to i from blocks. The caller then makes i the head.
+func (l *raftLog) dropThrough(i Index) {
+	for at := l.head().Index + 1; at <= i; at++ {
+		l.bytes -= l.at(at).size()
+	}
+	if i == l.last().Index {
+		l.blocks = nil
+		return
+	}
+	block, place := l.place(i + 1)
 	l.blocks = slices.Clone(l.blocks[block:])
 	l.blocks[0] = slices.Clone(l.blocks[0][place:])
 }
@@ -165,7 +181,7 @@ func (l *raftLog) span(lo Index, n int) []Entry {
 	return out
 }
 
-// all returns all entries, which must not be changed.
+// all returns all entries in memory, which must not be changed.
 func (l *raftLog) all() []Entry {
 	switch len(l.blocks) {
 	case 0:
@@ -186,7 +202,7 @@ func (l *raftLog) load(entries []Entry) {
 // clone copies the log: it shares all entries, and what is appended to the copy goes elsewhere.
 func (l *raftLog) clone() raftLog {
 	c := *l
-	c.blocks = slices.Clone(l.blocks)
+	c.blocks, c.spans = slices.Clone(l.blocks), slices.Clone(l.spans)
 	if n := len(c.blocks); n > 0 {
 		c.blocks[n-1] = slices.Clip(c.blocks[n-1])
 	}
@@ -196,6 +212,11 @@ func (l *raftLog) clone() raftLog {
 // bytesAbove sums the sizes of the entries above i, which lies in base..last.
 func (l *raftLog) bytesAbove(i Index) int {
 	sum := 0
+	for i < l.head().Index {
+		k := l.spanOf(i + 1)
+		sum += l.spanBytesOf(k, l.spans[k].Last.Index-i)
+		i = l.spans[k].Last.Index
+	}
 	for last := l.last().Index; i < last; i++ {
 		sum += l.at(i + 1).size()
 	}
@@ -207,11 +228,35 @@ func (l *raftLog) bytesAbove(i Index) int {
 // to skip whole terms at once (the optimisation at the end of raft paper 5.3).
 func (l *raftLog) agreeing(id EntryID) EntryID {
 	i := min(id.Index, l.last().Index)
-	for i > l.base.Index && l.at(i).Term > id.Term {
-		i--
+	for ; i > l.base.Index; i-- {
+		t, _ := l.term(i)
+		if t <= id.Term {
+			return EntryID{t, i}
+		}
+		if i <= l.head().Index {
+			k := l.spanOf(i)
+			i = l.spans[k].Last.Index - l.spanCount(k) + 1 // the whole span has that term
+		}
 	}
-	if i <= l.base.Index {
-		return l.base
+	return l.base
+}
+
+// within is Raft.Within.
+func (l *raftLog) within(last Index, bytes int) Index {
+	i := min(last, l.last().Index)
+	for ; i > l.head().Index; i-- {
+		if bytes -= l.at(i).size(); bytes < 0 {
+			return i + 1
+		}
 	}
-	return l.at(i).EntryID
+	for i > l.base.Index {
+		k := l.spanOf(i)
+		n := l.spanCount(k) - (l.spans[k].Last.Index - i)
+		size := l.spanBytesOf(k, n)
+		if size > bytes {
+			return i + 1 - Index(uint64(n)*uint64(max(bytes, 0))/uint64(max(size, 1)))
+		}
+		bytes, i = bytes-size, i-n
+	}
+	return i + 1
 }

@@ -102,6 +102,7 @@ func (r *Raft) AppendState(b []byte, as Naming) []byte {
 	s.flags(r.sticky(), r.refetch, r.full, r.low, r.hung != 0)
 	s.num(uint64(r.fastBid), uint64(r.fenceEnd), uint64(r.stateFrom))
 	s.log(&r.log)
+	s.entries(r.replay)
 	s.writes(&r.w)
 	s.num(uint64(len(r.configs)))
 	for _, c := range r.configs {
@@ -188,6 +189,11 @@ func (s *stater) entries(es []Entry) {
 func (s *stater) log(l *raftLog) {
 	s.entryID(l.base)
 	s.num(uint64(l.baseTime))
+	s.num(uint64(len(l.spans)))
+	for _, span := range l.spans {
+		s.entryID(span.Last)
+		s.num(uint64(span.Time), uint64(span.Bytes))
+	}
 	s.entries(l.all())
 }
 
@@ -289,6 +295,7 @@ func (s *stater) window(w *window, appended uint64, cfg *Config) {
 	s.num(s.as.Boot(w.boot), uint64(w.limit), appended-w.sentAppended)
 	s.flags(w.probe, w.asked, w.beat, w.full, w.low, w.refetch, w.spare, w.active(cfg))
 	s.entryID(w.fetch)
+	s.entries(w.loaded)
 	s.num(uint64(len(w.sent)))
 	for _, m := range w.sent {
 		s.num(uint64(m.last), uint64(m.bytes))

@@ -87,8 +87,9 @@ func (r *Raft) Output(room Room) Output {
 		out.Write = r.write()
 	}
 	if room.Apply > 0 && r.handed < r.commit && !r.refetch {
-		out.Committed = r.log.slice(r.handed+1, r.commit, room.Apply)
+		out.Committed = r.entriesFrom(r.handed+1, r.commit, room.Apply, r.replay)
 		r.handed += Index(len(out.Committed))
+		r.replay = loadedFrom(r.replay, r.handed+1)
 	}
 	if soft := (Soft{Role: r.role, Term: r.term, Leader: r.leader}); soft != r.softSent {
 		r.softSent = soft

@@ -27,6 +27,8 @@ type Raft struct {
 	handed  Index // highest index given to the applier
 	applied Index // highest index that it has applied
 
+	replay []Entry // released entries that were loaded for the applier
+
 	configs  []configAt   // ascending; the first one holds at the log's base
 	snapshot SnapshotMeta // newest durable one, to offer to others; Last is zero with none
 	compact  *compaction  // waits until the disk and the applier are there
@@ -87,7 +89,10 @@ func New(cfg Config, d Durable) (*Raft, error) {
 		heard:    cfg.ElectionTicks,
 		reason:   "start",
 	}
-	prev := d.Base
+	if err := r.log.loadSpans(d.Spans, d.State.Commit); err != nil {
+		return nil, err
+	}
+	prev := r.log.head()
 	for i := range d.Entries {
 		e := &d.Entries[i]
 		if e.Index != prev.Index+1 || e.Term < prev.Term {
@@ -100,7 +105,7 @@ func New(cfg Config, d Durable) (*Raft, error) {
 	r.w = writes{seq: d.Seq, done: d.Seq, stable: prev.Index, handed: prev.Index}
 	r.w.durable = promise{r.term, r.vote, r.fence}
 	r.w.given = r.w.durable
-	if err := r.adoptSnapshot(d.Snapshot, d.Refetch); err != nil {
+	if err := r.adoptSnapshot(d.Snapshot, d.Refetch, d.SpanConfigs); err != nil {
 		return nil, err
 	}
 	if t := max(r.log.last().Term, r.snapshot.Last.Term); t > r.term {
@@ -137,7 +142,7 @@ var ErrNoState = errors.New("the only voter, as far as this node can tell, has l
 // adoptSnapshot fits the newest complete snapshot and the log of a starting
 // node together. The log is dropped only if it ends before the snapshot or
 // holds another term at its place.
-func (r *Raft) adoptSnapshot(s SnapshotMeta, refetch Index) error {
+func (r *Raft) adoptSnapshot(s SnapshotMeta, refetch Index, released []Entry) error {
 	base := r.log.base
 	r.log.baseTime = s.Time
 	switch {
@@ -156,7 +161,15 @@ func (r *Raft) adoptSnapshot(s SnapshotMeta, refetch Index) error {
 		r.w.base, r.w.reset = s.Last, true
 	}
 	r.configs = []configAt{{s.Last.Index, s.Config}}
-	for i := max(s.Last.Index, r.log.base.Index) + 1; i <= r.log.last().Index; i++ {
+	for _, e := range released {
+		if e.Index <= s.Last.Index || e.Index > r.log.head().Index {
+			continue
+		}
+		if err := r.adoptConfig(e); err != nil {
+			return err
+		}
+	}
+	for i := max(s.Last.Index, r.log.head().Index) + 1; i <= r.log.last().Index; i++ {
 		if err := r.adoptConfig(*r.log.at(i)); err != nil {
 			return err
 		}

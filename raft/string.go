@@ -190,16 +190,30 @@ func (r *Raft) AppendText(b []byte) []byte { return r.appendText(b, true) }
 func (r *Raft) AppendSummary(b []byte) []byte { return r.appendText(b, false) }
 
 func (r *Raft) appendText(b []byte, log bool) []byte {
+	entries := func(name string, list []Entry) {
+		b = fmt.Appendf(b, " %s\n", name)
+		for _, e := range list {
+			b = fmt.Appendf(b, " %v %d %d %q\n", e.EntryID, e.Type, e.Time, e.Data)
+		}
+	}
 	b = fmt.Appendf(b, "config %+v\n", r.cfg)
 	p, _ := r.rand.MarshalBinary() // never fails
 	b = fmt.Appendf(b, "rand %x\n", p)
 	b = fmt.Appendf(b, "term %d vote %v fence %d refetch %v from %d\n", r.term, r.vote, r.fence, r.refetch, r.stateFrom)
 	b = fmt.Appendf(b, "role %v leader %v commit %d handed %d applied %d\n", r.role, r.leader, r.commit, r.handed, r.applied)
 	b = fmt.Appendf(b, "log base %v time %d bytes %d\n", r.log.base, r.log.baseTime, r.log.bytes)
+	if r.log.spanBytes != 0 {
+		b = fmt.Appendf(b, "released up to %v bytes %d\n", r.log.head(), r.log.spanBytes)
+	}
 	if log {
-		for _, e := range r.log.all() {
-			b = fmt.Appendf(b, " %v %d %d %q\n", e.EntryID, e.Type, e.Time, e.Data)
+		for _, s := range r.log.spans {
+			b = fmt.Appendf(b, " span %v\n", s)
 		}
+		entries("replay", r.replay)
+		for i := range r.lead.windows {
+			entries("loaded", r.lead.windows[i].loaded)
+		}
+		entries("entries", r.log.all())
 	}
 	w := &r.w
 	b = fmt.Appendf(b, "writes seq %d done %d stable %d handed %d base %v reset %v slowest %v period %d ended %d\n",
@@ -223,7 +237,9 @@ func (r *Raft) appendText(b []byte, log bool) []byte {
 	b = fmt.Appendf(b, "follow %+v\n", f)
 	l := r.lead
 	for i := range l.windows {
-		b = fmt.Appendf(b, "window %+v\n", l.windows[i])
+		w := l.windows[i]
+		w.loaded = nil
+		b = fmt.Appendf(b, "window %+v\n", w)
 	}
 	l.windows = nil
 	b = fmt.Appendf(b, "lead %+v\n", l)

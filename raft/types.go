@@ -164,7 +164,7 @@ type HardState struct {
 type Durable struct {
 	State    HardState
 	Base     EntryID      // the log starts after it
-	Entries  []Entry      // contiguous from Base.Index+1
+	Entries  []Entry      // contiguous from Base.Index+1, or from the end of Spans
 	Snapshot SnapshotMeta // newest complete one; with Last zero it is Birth: the first configuration
 	Seq      uint64       // of the last write that is on disk
 	Dropped  uint64       // not zero: number of the last write, which a power cut interrupted, so that it was never confirmed as far as the disk knows. The numbers from there to Seq are never used
@@ -172,6 +172,9 @@ type Durable struct {
 	Refetch  Index        // not zero: the state that this disk leads to is wrong; only another node's snapshot at or above it will do. Snapshot.Last is zero then
 
 	SnapshotBytes uint64 // of the snapshot's file; 0: unknown. The core doesn't look at it
+
+	Spans       []Span  // committed entries after Base that the store left on disk; the core asks for them by Missing
+	SpanConfigs []Entry // the configuration entries among them
 }
 
 // Fence says why a node may not vote: its disk may have forgotten a promise

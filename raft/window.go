@@ -25,6 +25,8 @@ type window struct {
 	limit     int // most bytes under way; adapts
 	timely    int // bytes acknowledged in time since the limit last changed
 
+	loaded []Entry // released entries that were loaded for it
+
 	sentAppended uint64 // lead.appended when all of the log was last sent
 
 	asked     bool   // probing: an append or offer is under way since the last heartbeat
@@ -59,6 +61,7 @@ func (w *window) push(last Index, bytes int, tick uint64) {
 	w.sent = append(w.sent, sent{last, bytes, tick})
 	w.sentBytes += bytes
 	w.next = last + 1
+	w.loaded = loadedFrom(w.loaded, w.next)
 }
 
 // matched records that the member's disk agrees with ours up to match. Replies
@@ -97,7 +100,7 @@ func (w *window) adapt(s sent, tick uint64, cfg *Config) {
 func (w *window) restart(next Index) {
 	w.next = max(next, w.match+1)
 	w.probe, w.asked = true, false
-	w.sent, w.sentBytes = nil, 0
+	w.sent, w.sentBytes, w.loaded = nil, 0, nil
 }
 
 // active tells whether the member counts as one that the leader reaches

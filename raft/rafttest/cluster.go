@@ -23,6 +23,9 @@ type Cluster struct {
 	// Disloyal nodes never hold on to a leader that they hear: nothing that keeps
 	// data safe may rest on stickiness.
 	Disloyal bool
+	// Release makes cores keep only Tail applied entries in memory, and read older ones from their disks.
+	Release bool
+	Tail    raft.Index
 
 	sent uint64
 }
@@ -105,7 +108,11 @@ func (c *Cluster) Start(n *Node) error {
 	}
 	n.Boot++
 	cfg.ID, cfg.Boot = n.ID, uint64(n.ID)<<32+n.Boot
-	core, err := raft.New(cfg, n.Disk.Load())
+	durable := n.Disk.Load()
+	if commit := durable.State.Commit; c.Release {
+		durable.Release(commit-min(commit, c.Tail), cfg.MaxAppendBytes)
+	}
+	core, err := raft.New(cfg, durable)
 	if err != nil {
 		return err
 	}
@@ -158,6 +165,9 @@ func (c *Cluster) Flush(n *Node) raft.Output {
 	if n.ApplyBytes > 0 {
 		room.Apply = n.ApplyBytes
 	}
+	if c.Release {
+		c.release(n)
+	}
 	out := n.Core.Output(room)
 	if c.Trace != nil && !out.Empty() {
 		c.Trace(fmt.Sprintf("%v out %v", n.ID, out))
@@ -198,6 +208,19 @@ func (c *Cluster) Flush(n *Node) raft.Output {
 		c.Apply(n, len(n.Queue))
 	}
 	return out
+}
+
+// release releases entries, and loads what the core misses.
+func (c *Cluster) release(n *Node) {
+	last := n.App.Last.Index
+	n.Core.Release(last - min(last, c.Tail))
+	for from, to, ok := n.Core.Missing(); ok; from, to, ok = n.Core.Missing() {
+		d := &n.Disk.Durable
+		check(from > d.Base.Index && to <= n.Disk.Last().Index, "node %v misses entries %d to %d, which its disk lacks", n.ID, from, to)
+		err := n.Core.Loaded(slices.Clone(d.Entries[from-d.Base.Index-1 : to-d.Base.Index]))
+		check(err == nil, "node %v: %v", n.ID, err)
+	}
+	c.verify(n)
 }
 
 // Apply applies the first k entries that wait in the queue and tells the core.

@@ -59,6 +59,7 @@ func (s *Script) Output() []byte {
 //	pending COMMAND...                 takes no output behind it: the next command to this node does
 //	hold ID / land ID [silent] / release ID   its disk: stop, do one write, go on
 //	crash ID [landed=N] / start ID / forget ID   forget: crashed, one write back, fence up
+//	tail N                             from now on cores keep only N applied entries in memory
 //	cut A->B... / mend / lose          messages are dropped when they would be delivered / all that are under way
 //	cut entries:A->B                   only messages that carry entries are
 //	read ID / transfer ID TO / unreachable ID OF / full ID on|off / fence ID
@@ -245,6 +246,8 @@ func (s *Script) play(line, cmd string, args []string) {
 		}
 		s.C.Snapshot(node(0), keep)
 		s.flush(node(0))
+	case "tail":
+		s.C.Release, s.C.Tail = true, raft.Index(s.num(pos[0]))
 	case "fetched":
 		if node(0).Fetch == nil {
 			s.printf("%s fetches nothing", pos[0])

@@ -109,6 +109,7 @@ func Run(seed uint64, trace func(string)) (res Result) {
 	}()
 	w.plan = draw(w.rand)
 	w.start()
+	w.Release, w.Tail = seed%2 == 1, raft.Index(seed/2%4)
 	w.runUntil(w.plan.faultsFor)
 	w.heal()
 	w.demandProgress()

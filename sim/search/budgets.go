@@ -62,6 +62,17 @@ const (
 		deliver only=1->2
 		lose
 	`
+	// released: nodes 1 and 2 have the log up to 3 only on disk; node 3 has only the no-op.
+	released = `
+		tail 0
+	` + led + `
+		cut 1->3
+		propose 1 x y
+		settle
+		beat 1
+		settle
+		mend
+	`
 	// changing: node 1 has appended, and told nobody, that node 3 leaves.
 	changing = led + `
 		remove 1 3
@@ -150,6 +161,7 @@ func Small() []Budget {
 		{Name: "divergent", Nodes: 3, Writes: 2, Prefix: divergent, Limit: limits{Beat: 2, Crash: 1}, States: 2e4},
 		{Name: "snapshot", Nodes: 3, Writes: 2, Prefix: offered, Limit: limits{Beat: 1, Crash: 1}, States: 2e4},
 		{Name: "late fetch", Nodes: 3, Writes: 2, Prefix: late, Limit: limits{Beat: 1}, States: 1e4},
+		{Name: "released", Nodes: 3, Writes: 2, Prefix: released, Limit: limits{Beat: 1, Crash: 1, Snapshot: 1}, States: 1e4},
 		{Name: "change", Nodes: 3, Writes: 1, Prefix: changing, Limit: limits{Bid: 1, Beat: 1}, States: 1e4},
 		{Name: "promotion", Nodes: 3, Writes: 1, Prefix: promoted, Limit: limits{Bid: 1}, States: 1e4},
 		{Name: "fence", Nodes: 3, Writes: 1, Prefix: fenced, Limit: limits{Bid: 1, Beat: 1}, States: 1e4},
@@ -173,6 +185,7 @@ func Middle() []Budget {
 		{Name: "writes to the end", Nodes: 3, Writes: 2, Prefix: led, Limit: limits{Propose: 1, Crash: 1, Bid: 1}, States: 2e5},
 		{Name: "divergent and a bid", Nodes: 3, Writes: 2, Prefix: divergent, Limit: limits{Beat: 1, Bid: 1}, States: 7e4},
 		{Name: "snapshot and a bid", Nodes: 3, Writes: 2, Prefix: offered, Limit: limits{Beat: 1, Crash: 1, Bid: 1}, States: 7e4},
+		{Name: "released and a bid", Nodes: 3, Writes: 1, Prefix: released, Limit: limits{Beat: 1, Crash: 1, Bid: 1}, States: 7e4},
 		{Name: "change and crash", Nodes: 3, Writes: 1, Prefix: changing, Limit: limits{Bid: 2, Crash: 1}, States: 7e4},
 		{Name: "changes", Nodes: 3, Writes: 1, Prefix: led, Limit: limits{Change: 2, Bid: 1}, Changes: []string{"demote 3", "remove 2", "promote 3"}, States: 7e4},
 		{Name: "promotion and beats", Nodes: 3, Writes: 1, Prefix: promoted, Limit: limits{Bid: 1, Beat: 1}, States: 7e4},
