@@ -19,8 +19,10 @@ type Bolt struct {
 	opts   Options
 	lock   *os.File
 	keeper *keeper
+	spares spareSwitch
 
 	confirmer *confirmer
+	reader    sealedLog
 
 	shape  shape
 	ballot ballot // as it is in the vote file
@@ -126,6 +128,7 @@ func (b *Bolt) write(w *raft.Write) error {
 	if moved {
 		b.retire()
 	}
+	b.publish()
 	b.hand()
 	return nil
 }
@@ -399,6 +402,10 @@ func (b *Bolt) hand() {
 	default:
 	}
 }
+
+// KeepSpares(false) deletes the spare segments, and keeps no new ones until KeepSpares(true).
+// It returns at once. Any goroutine may call it.
+func (b *Bolt) KeepSpares(keep bool) { b.spares.set(keep) }
 
 // Transactions counts the transactions since Open. Any goroutine may call it.
 func (b *Bolt) Transactions() uint64 { return b.transactions.Load() }

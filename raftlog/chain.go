@@ -29,7 +29,10 @@ type chain struct {
 
 // readChain reads the log from the newest segment back to its base: from the
 // disk, if fromDisk says not to believe the page cache.
-func readChain(dir string, fromDisk bool) (*chain, error) {
+func readChain(dir string, fromDisk bool) (*chain, error) { return readChainTail(dir, fromDisk, nil) }
+
+// readChainTail is readChain with Options.Released.
+func readChainTail(dir string, fromDisk bool, released func([]raft.Entry)) (*chain, error) {
 	numbers, err := listSegments(dir)
 	if err != nil {
 		return nil, err
@@ -41,6 +44,7 @@ func readChain(dir string, fromDisk bool) (*chain, error) {
 	var (
 		buf   []byte
 		parts [][]raft.Entry
+		older []raft.Durable // the spans of each released segment
 		end   raft.Index // older segments count below it
 		prev  raft.EntryID
 		seq   uint64
@@ -91,11 +95,22 @@ func readChain(dir string, fromDisk bool) (*chain, error) {
 		default:
 			c.sealed = append(c.sealed, sealed{number: number, from: s.record.from})
 		}
+		s.borrow = released != nil && end-1 <= c.record.state.Commit
 		part, err = s.entries(c.record.base, end, prev)
+		if err == nil && s.borrow {
+			err = checkOrder(raft.EntryID{Index: max(s.record.from-1, c.record.base.Index)}, part)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", segmentName(number), err)
 		}
-		parts = append(parts, part)
+		if s.borrow {
+			released(part)
+			d := raft.Durable{Entries: part}
+			d.Release(end-1, spanBytes)
+			older = append(older, raft.Durable{Spans: d.Spans, SpanConfigs: d.SpanConfigs})
+		} else {
+			parts = append(parts, part)
+		}
 		end, seq = min(end, s.record.from), s.record.seq
 		prev = raft.EntryID{Term: s.record.prev, Index: end - 1}
 	}
@@ -107,6 +122,10 @@ func readChain(dir string, fromDisk bool) (*chain, error) {
 	c.durable = raft.Durable{
 		State: c.record.state, Base: c.record.base, Entries: slices.Concat(parts...), Seq: c.record.seq, Fence: c.record.fence,
 	}
+	for _, d := range slices.Backward(older) {
+		c.durable.Spans = append(c.durable.Spans, d.Spans...)
+		c.durable.SpanConfigs = append(c.durable.SpanConfigs, d.SpanConfigs...)
+	}
 	return c, c.check(prev)
 }
 
@@ -116,12 +135,17 @@ func (c *chain) check(prev raft.EntryID) error {
 	if prev.Index == at.Index && prev != at && c.has {
 		return fmt.Errorf("base %v, the first segment follows %v: %w", at, prev, ErrCorrupt)
 	}
-	for i := range c.durable.Entries {
-		id := c.durable.Entries[i].EntryID
-		if id.Index != at.Index+1 || id.Term < at.Term {
-			return fmt.Errorf("entry %v after %v: %w", id, at, ErrCorrupt)
+	for _, s := range c.durable.Spans {
+		if s.Last.Term < at.Term {
+			return fmt.Errorf("entry %v after %v: %w", s.Last, at, ErrCorrupt)
 		}
-		at = id
+		at = s.Last
+	}
+	if err := checkOrder(at, c.durable.Entries); err != nil {
+		return err
+	}
+	if n := len(c.durable.Entries); n > 0 {
+		at = c.durable.Entries[n-1].EntryID
 	}
 	if at != c.record.last {
 		return fmt.Errorf("the log ends at %v, the state says %v: %w", at, c.record.last, ErrCorrupt)
@@ -129,9 +153,25 @@ func (c *chain) check(prev raft.EntryID) error {
 	return nil
 }
 
+// checkOrder returns an error unless the entries follow at without a gap, in ascending terms.
+func checkOrder(at raft.EntryID, entries []raft.Entry) error {
+	for i := range entries {
+		id := entries[i].EntryID
+		if id.Index != at.Index+1 || id.Term < at.Term {
+			return fmt.Errorf("entry %v after %v: %w", id, at, ErrCorrupt)
+		}
+		at = id
+	}
+	return nil
+}
+
 func (c *chain) shape() shape {
 	d := &c.durable
 	s := shape{state: d.State, fence: d.Fence, seq: d.Seq, base: d.Base, last: d.Base}
+	for _, span := range d.Spans {
+		s.push(raft.EntryID{Term: span.Last.Term, Index: s.last.Index + 1})
+		s.last = span.Last
+	}
 	for i := range d.Entries {
 		s.push(d.Entries[i].EntryID)
 	}
@@ -149,6 +189,7 @@ type image struct {
 	bucket []byte    // value of the log's bucket
 	recent []element // the newest chunks (recent.go)
 	torn   error     // why the transaction after this state does not count
+	borrow bool      // entries returns data that points into buf
 
 	// See stamp.go.
 	state  []byte // the record as it is stored
@@ -302,7 +343,9 @@ func (s *image) entries(base raft.EntryID, end raft.Index, before raft.EntryID) 
 		}
 		for _, e := range chunk {
 			if e.Index >= low && e.Index < end {
-				e.Data = arena.copy(e.Data)
+				if !s.borrow {
+					e.Data = arena.copy(e.Data)
+				}
 				out = append(out, e)
 			}
 		}

@@ -10,7 +10,7 @@
 //
 //	dir/LOCK                     one process at a time
 //	dir/vote                     term, vote, fence: a second copy (vote.go)
-//	dir/log-000000000000001a.db  sealed: only read at start, removed when its entries may go
+//	dir/log-000000000000001a.db  sealed: read at start and by Read (sealed.go), removed when its entries may go
 //	dir/log-000000000000001b.db  active: every Write is one transaction here
 //	dir/log-000000000000001c.db  next: made ahead of need by a helper goroutine (keeper.go)
 //

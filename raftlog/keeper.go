@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 
 	"go.etcd.io/bbolt"
 
@@ -24,6 +25,22 @@ type keeper struct {
 	done   chan struct{}
 	spares []string // paths
 	image  []byte   // what a segment begins with; made when the first is wanted
+	wanted *spareSwitch
+}
+
+// spareSwitch tells the keeper whether to keep spares.
+type spareSwitch struct {
+	off  atomic.Bool
+	wake chan struct{} // capacity 1
+}
+
+func (s *spareSwitch) set(keep bool) {
+	if s.off.Store(!keep); !keep {
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // job is what the disk goroutine hands over.
@@ -41,14 +58,22 @@ type made struct {
 	err     error
 }
 
-func newKeeper(dir string, o Options) *keeper {
-	k := &keeper{dir: dir, opts: o, jobs: make(chan job, 1), made: make(chan made, 1), done: make(chan struct{})}
+func newKeeper(dir string, o Options, wanted *spareSwitch) *keeper {
+	k := &keeper{dir: dir, opts: o, jobs: make(chan job, 1), made: make(chan made, 1), done: make(chan struct{}), wanted: wanted}
 	// Owns files that are not yet or no longer in use. Ends when jobs is closed;
 	// Bolt.Close waits for it. Where the process ends by a fault, nobody waits.
 	go func() {
 		defer close(k.done)
-		for j := range k.jobs {
-			k.do(j)
+		for {
+			select {
+			case j, open := <-k.jobs:
+				if !open {
+					return
+				}
+				k.do(j)
+			case <-wanted.wake:
+				k.removeSpares()
+			}
 		}
 	}()
 	return k
@@ -76,12 +101,21 @@ func (k *keeper) do(j job) {
 	}
 }
 
+func (k *keeper) removeSpares() {
+	for _, path := range k.spares {
+		if err := os.Remove(path); err != nil {
+			k.opts.Logger.Warn("removing a spare log segment", "err", err)
+		}
+	}
+	k.spares = nil
+}
+
 // spare renames files out of the log until there are enough spares and returns
 // the others.
 func (k *keeper) spare(numbers []uint64) (rest []uint64, err error) {
 	before := len(k.spares)
 	for n, number := range numbers {
-		if len(k.spares) >= k.opts.Spares {
+		if len(k.spares) >= k.opts.Spares || k.wanted.off.Load() {
 			rest = append(rest, numbers[n:]...)
 			break
 		}

@@ -34,7 +34,7 @@ func Open(dir string, o Options) (_ *Bolt, err error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Bolt{dir: dir, opts: o, lock: lock}
+	b := &Bolt{dir: dir, opts: o, lock: lock, spares: spareSwitch{wake: make(chan struct{}, 1)}}
 	if err := b.open(); err != nil {
 		if b.active != nil {
 			b.active.db.Close()
@@ -57,7 +57,7 @@ func (b *Bolt) Load() (raft.Durable, error) {
 		b.loaded = nil
 		return *d, nil
 	}
-	c, err := readChain(b.dir, true)
+	c, err := readChainTail(b.dir, true, b.opts.Released)
 	if err != nil {
 		return raft.Durable{}, fmt.Errorf("read log in %s: %w", b.dir, err)
 	}
@@ -90,7 +90,7 @@ func (b *Bolt) open() error {
 		}
 		found.errVote = nil
 	}
-	c, err := readChain(b.dir, true)
+	c, err := readChainTail(b.dir, true, b.opts.Released)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,8 @@ func (b *Bolt) open() error {
 	b.shape, b.loaded, b.sealed = c.shape(), &c.durable, c.sealed
 	b.shape.state.Term, b.shape.state.Vote = b.ballot.term, b.ballot.vote
 	b.todo.retire = c.leftover
-	b.keeper = newKeeper(b.dir, b.opts)
+	b.publish()
+	b.keeper = newKeeper(b.dir, b.opts, &b.spares)
 	b.hand()
 	return nil
 }

@@ -61,6 +61,10 @@ type Options struct {
 	InitialMmapSize int
 	// Logger gets what people should know (nothing per Write). Default: discarded.
 	Logger *slog.Logger
+	// Released, if set, keeps sealed segments of committed entries out of memory. Open verifies them and passes
+	// their entries to it, newest segment first; they are valid only during the call. Load returns
+	// them as raft.Durable.Spans, and Bolt.Read reads them.
+	Released func([]raft.Entry)
 
 	openFile openFile // how bbolt opens a segment; tests replace it
 }

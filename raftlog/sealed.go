@@ -1,0 +1,84 @@
+package raftlog
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"weak"
+
+	"github.com/raftkv/raftkv/raft"
+)
+
+// spanBytes is the size of the spans that Load returns. The core reads one at a time.
+const spanBytes = 1 << 20
+
+// sealedLog lets other goroutines read the sealed segments while the log is written.
+type sealedLog struct {
+	view atomic.Pointer[sealedView]
+
+	mu     sync.Mutex          // held during a read
+	cached weak.Pointer[image] // the segment of the last read, until the next garbage collection
+}
+
+// sealedView says which segment holds which entries. It never changes.
+type sealedView struct {
+	segments []sealed // ascending by number; a newer one overrules the older ones
+	end      raft.Index
+}
+
+// publish updates the view after a Write.
+func (b *Bolt) publish() {
+	if v := b.reader.view.Load(); v == nil || v.end != b.active.from || !slices.Equal(v.segments, b.sealed) {
+		b.reader.view.Store(&sealedView{slices.Clone(b.sealed), b.active.from})
+	}
+}
+
+// Sealed returns the last index that Read can return. Any goroutine may call it.
+func (b *Bolt) Sealed() raft.Index { return max(b.reader.view.Load().end, 1) - 1 }
+
+// Read returns committed entries from the sealed segments: those from from to to, or the first of them if they
+// lie in several segments. It verifies their checksums. Any goroutine may call it. It fails if a Write has
+// compacted the entries, or does so meanwhile.
+func (b *Bolt) Read(from, to raft.Index) ([]raft.Entry, error) {
+	v := b.reader.view.Load()
+	end := min(v.end, to+1)
+	for _, s := range slices.Backward(v.segments) {
+		if s.from <= from && from < end {
+			entries, err := b.reader.read(filepath.Join(b.dir, segmentName(s.number)), s.number, from, end)
+			if err != nil {
+				return nil, fmt.Errorf("read entries %d to %d of the log in %s: %w", from, end-1, b.dir, err)
+			}
+			return entries, nil
+		}
+		end = min(end, s.from)
+	}
+	return nil, fmt.Errorf("read entry %d of the log in %s: it is in no sealed segment: %w", from, b.dir, ErrMisuse)
+}
+
+func (l *sealedLog) read(path string, number uint64, from, end raft.Index) ([]raft.Entry, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.cached.Value()
+	l.cached = weak.Pointer[image]{}
+	if s == nil || s.number != number {
+		var buf []byte
+		if s != nil {
+			buf = s.buf
+		}
+		var err error
+		if s, err = readSegment(path, number, buf, false); err != nil {
+			return nil, err
+		}
+	}
+	entries, err := s.entries(raft.EntryID{Index: from - 1}, end, raft.EntryID{})
+	if err == nil && (len(entries) == 0 || entries[0].Index != from) {
+		err = fmt.Errorf("entry %d is missing: %w", from, ErrCorrupt)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", segmentName(number), err)
+	}
+	l.cached = weak.Make(s)
+	return entries, nil
+}

@@ -1,0 +1,141 @@
+package raftlog
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+
+	"github.com/raftkv/raftkv/internal/testenv"
+	"github.com/raftkv/raftkv/raft"
+)
+
+// Random writes, truncations, compactions and restarts: spans and Read always agree with the whole log.
+func TestSealedSegmentsAreReadBack(t *testing.T) {
+	rnd, dir, model := testenv.Rand(t), testenv.MemoryDir(t), NewMem()
+	released, spans, reads := 0, 0, 0
+	opts := Options{SegmentBytes: minSegmentBytes, Released: func(es []raft.Entry) { released += len(es) }}
+	state, seq := raft.HardState{Term: 1}, uint64(0)
+	for round := range 8 {
+		released = 0
+		b, err := Open(dir, opts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if round >= 4 {
+			b.WriteOnce()
+		}
+		got, err := b.Load()
+		want, _ := model.Load()
+		if n := len(got.Spans); n > 0 {
+			spans += n
+			want.Release(got.Spans[n-1].Last.Index, spanBytes)
+			if head := got.Spans[n-1].Last; head != want.Spans[len(want.Spans)-1].Last || released != int(head.Index-got.Base.Index) {
+				t.Fatalf("%d entries were released, from %v to %v; want spans %v", released, got.Base, head, want.Spans)
+			}
+		}
+		if err != nil || !equalEntries(got.Entries, want.Entries) || !equalEntries(got.SpanConfigs, want.SpanConfigs) {
+			t.Fatalf("round %d: %v; loaded %d entries and %d configurations, want %d and %d", round, err,
+				len(got.Entries), len(got.SpanConfigs), len(want.Entries), len(want.SpanConfigs))
+		}
+		for range 150 {
+			log, _ := model.Load()
+			base, last := model.Ends()
+			next := last.Index + 1
+			if rnd.IntN(10) == 0 {
+				state.Term, next = state.Term+1, state.Commit+1+raft.Index(rnd.Uint64N(uint64(next-state.Commit)))
+			}
+			seq++
+			w := &raft.Write{Seq: seq}
+			if rnd.IntN(100) == 0 && state.Commit > base.Index {
+				w.Base = log.Entries[rnd.Uint64N(uint64(state.Commit-base.Index))].EntryID
+			}
+			for i := range raft.Index(1 + rnd.IntN(4)) {
+				e := raft.Entry{EntryID: raft.EntryID{Term: state.Term, Index: next + i}, Type: raft.EntryCommand + raft.EntryType(rnd.IntN(20)/19)}
+				e.Data = bytes.Repeat([]byte{byte(seq)}, 1+rnd.IntN(5000))
+				w.Entries = append(w.Entries, e)
+			}
+			if rnd.IntN(8) == 0 {
+				state.Commit = next - 1
+			}
+			w.State = state
+			if err := errors.Join(b.Write(w), model.Write(w)); err != nil {
+				t.Fatal(err)
+			}
+			log, _ = model.Load()
+			if top := min(b.Sealed(), state.Commit); top > log.Base.Index {
+				from := log.Base.Index + 1 + raft.Index(rnd.Uint64N(uint64(top-log.Base.Index)))
+				to := min(top, from+raft.Index(rnd.IntN(50)))
+				got, err := b.Read(from, to)
+				if n := len(got); err != nil || n == 0 || got[n-1].Index > to || !equalEntries(got, log.Entries[from-log.Base.Index-1:][:n]) {
+					t.Fatalf("read %d to %d: %d entries, %v", from, to, n, err)
+				}
+				reads++
+			}
+		}
+		if err := b.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if spans == 0 || reads < 100 {
+		t.Errorf("only %d spans and %d reads", spans, reads)
+	}
+}
+
+func equalEntries(a, b []raft.Entry) bool { return len(a)+len(b) == 0 || reflect.DeepEqual(a, b) }
+
+// withSealed returns a store with at least n sealed segments, and its last write.
+func withSealed(t *testing.T, n int) (*Bolt, *raft.Write) {
+	b, err := Open(testenv.MemoryDir(t), Options{SegmentBytes: minSegmentBytes, Spares: 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { b.Close() })
+	if _, err := b.Load(); err != nil {
+		t.Fatal(err)
+	}
+	w := &raft.Write{State: raft.HardState{Term: 1}}
+	for len(b.sealed) < n {
+		w.Seq++
+		id := raft.EntryID{Term: 1, Index: raft.Index(w.Seq)}
+		w.Entries = []raft.Entry{{EntryID: id, Type: raft.EntryCommand, Data: bytes.Repeat([]byte("data"), 500)}}
+		if err := b.Write(w); err != nil {
+			t.Fatal(err)
+		}
+		testenv.Eventually(t, "the next segment", func() bool { b.hand(); return b.take() == nil && !b.wanted })
+	}
+	return b, w
+}
+
+func TestReadFindsDamage(t *testing.T) {
+	b, _ := withSealed(t, 1)
+	path := filepath.Join(b.dir, segmentName(b.sealed[0].number))
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, bytes.ReplaceAll(content, []byte("datadata"), []byte("datadate")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := b.Read(1, 1); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestSparesAreReleased(t *testing.T) {
+	b, w := withSealed(t, 6)
+	spares := func() int {
+		names, _ := filepath.Glob(filepath.Join(b.dir, sparePrefix+"*"))
+		return len(names)
+	}
+	w.Base, w.Entries = w.Entries[0].EntryID, nil
+	w.Seq++
+	if err := b.Write(w); err != nil {
+		t.Fatal(err)
+	}
+	testenv.Eventually(t, "spares", func() bool { b.hand(); return spares() >= 4 })
+	b.KeepSpares(false)
+	testenv.Eventually(t, "the spares to be deleted", func() bool { return spares() == 0 })
+}
