@@ -63,6 +63,7 @@ type Applier struct {
 	onApplied func([]raft.Entry, [16]byte) // Config.Applied
 
 	frozen bool
+	pacer  pacer
 
 	memory    Memory // may be nil
 	outBytes  int64  // of the results in outboxes
@@ -77,6 +78,9 @@ const arenaBytes = 32 << 10
 
 // errThawed is why a save ends when the state it came from was replaced.
 var errThawed = errors.New("the frozen view was given up")
+
+// errEncode is why a save ends when the Machine gave its view up.
+var errEncode = errors.New("encode the state")
 
 // NewApplier makes the applier of a machine that is empty or was restored from
 // the snapshot start. open is Snapshots.Open.
@@ -190,6 +194,10 @@ func (a *Applier) apply(j *Job) {
 		if a.outBytes > deliverBytes {
 			a.deliver()
 		}
+		if a.frozen && a.pacer.meter != nil {
+			a.at = nil // a panic of the encoder is not this entry's
+			a.pace()
+		}
 	}
 	a.at = nil
 	assert(next == len(j.tickets), "%d of %d tickets met their entries", next, len(j.tickets))
@@ -281,6 +289,7 @@ func (a *Applier) freeze() error {
 		return fmt.Errorf("freeze the state at %v: %w", a.applied, err)
 	}
 	a.frozen = true
+	a.pacer.begin(dataBytesOf(a.m))
 	a.saver.Begin(raft.SnapshotMeta{
 		Last:   a.applied,
 		Config: a.config,
@@ -302,13 +311,14 @@ func (a *Applier) Step(max int) bool {
 	}
 	part, last, err := a.m.Step(a.saver.Part(max), max)
 	if err != nil {
-		a.thaw(fmt.Errorf("encode the state: %w", err))
+		a.thaw(fmt.Errorf("%w: %w", errEncode, err))
 		return true
 	}
 	if last {
 		a.m.Thaw()
 		a.frozen = false
 	}
+	a.pacer.stepped(len(part))
 	a.saver.Put(part, last)
 	return true
 }

@@ -71,6 +71,10 @@ type Config struct {
 	// those reports. 0: never.
 	HealthLevel uint32
 
+	// LongLogLevel is the level from which applied entries leave memory, and the log may grow as large as the
+	// state. It requires a Store that is a LogReader. 0: never.
+	LongLogLevel uint32
+
 	// InForce, if set, is called with the level in force: by New, and on the loop when the entry that raises it is
 	// applied. From then on no older binary may come back to this data. It must not block.
 	InForce func(level uint32)
@@ -138,7 +142,7 @@ type Tuning struct {
 	// lags a little needs no snapshot; fewer, if they have more than a quarter of SnapshotBytes.
 	TrailingEntries int
 	// MaxTrailingEntries bounds what stays in the log for followers that lag more
-	// or are fetching.
+	// or are fetching. From Config.LongLogLevel on, the size of the state bounds it instead.
 	MaxTrailingEntries int
 	// FreezeTicks is how long a view for a snapshot may stay frozen.
 	FreezeTicks int

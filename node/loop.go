@@ -43,6 +43,8 @@ func Assemble(cfg Config, durable raft.Durable, m Machine, d Driver, s Saver, me
 	l := &Loop{in: newInbox(cfg.Inbox, metrics), replica: r, empty: &batch{}}
 	a := NewApplier(m, durable.Snapshot, s, metrics, open)
 	a.log = cfg.Logger
+	a.pacer.meter, _ = m.(viewMeter)
+	a.pacer.stepBytes = cfg.StepBytes
 	a.memory = cfg.Memory
 	a.onApplied = cfg.Applied
 	return l, a, nil

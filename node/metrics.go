@@ -34,6 +34,9 @@ type Metrics struct {
 	ClockStarts    atomic.Uint64 // times that log time was set from wall clocks, because no running log clock was found
 	Snapshots      atomic.Uint64 // saved
 	SnapshotErrors atomic.Uint64
+	SnapshotWaits  atomic.Uint64 // times that the applier waited for a snapshot file, to keep the frozen view small
+	LogReadEntries atomic.Uint64 // read back from disk
+	LogReadErrors  atomic.Uint64
 	Fetches        atomic.Uint64 // fetched from another node
 	FetchErrors    atomic.Uint64
 	Diverged       atomic.Uint64 // times that another node's state was found to be another one

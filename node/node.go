@@ -60,8 +60,9 @@ const (
 )
 
 var (
-	errConnClosed = errors.New("the connection is closed")
-	errRanAlready = errors.New("the node ran already; make a new one")
+	errConnClosed  = errors.New("the connection is closed")
+	errNoLogReader = errors.New("a log that is not all in memory needs a store that can read it back")
+	errRanAlready  = errors.New("the node ran already; make a new one")
 )
 
 // New makes a node of what its disk holds. The machine has restored
@@ -77,6 +78,9 @@ func New(cfg Config, durable raft.Durable, ports Ports) (*Node, error) {
 	}
 	if err := cfg.Validate(); err != nil {
 		return nil, err // before anything is sized by it
+	}
+	if _, ok := ports.Store.(LogReader); !ok && (cfg.LongLogLevel != 0 || len(durable.Spans) > 0) {
+		return nil, errNoLogReader
 	}
 	n.w = newWorkers(n)
 	var err error
@@ -172,6 +176,9 @@ func (n *Node) Progress() Progress {
 
 // SetSpace tells whether the disk is short of space: see Space.
 func (n *Node) SetSpace(low, full bool) { n.in.slow(Space{Low: low, Full: full}) }
+
+// SetFreeSpace reports how much space the disk has. Call it regularly.
+func (n *Node) SetFreeSpace(s FreeSpace) { n.in.slow(s) }
 
 // ChangeMember adds or changes (m) or removes (nil) one member, and waits until
 // that is committed. With dryRun it only tells what would stand in the way.

@@ -15,12 +15,14 @@ type snapshots struct {
 	bytes uint64            // of its content, zero if unknown
 	keep  raft.Index        // first entry that stays in the log behind it, though nobody needs it
 
-	dataBytes uint64 // of the applied state, zero if unknown
+	dataBytes  uint64 // of the applied state, zero if unknown
+	frozenData uint64 // the same of the newest snapshot
 
 	since      int // entries handed to the applier since the last freeze
 	sinceBytes int
 	due        int // the same, of the freeze that is running: what a failure leaves to be done
 	dueBytes   int
+	dueData    uint64 // dataBytes at that freeze
 
 	running  bool
 	thawing  bool   // told to give up
@@ -106,35 +108,51 @@ func (r *Replica) watchSources(s raft.Status) (fetching bool) {
 
 func (r *Replica) snapshotDue(s raft.Status, fetching bool) bool {
 	p := &r.snap
+	rested := r.restedOnLongLog()
 	if r.tick < p.notAt && len(p.wanted) == 0 || r.handed <= p.meta.Last.Index {
 		return false
 	}
-	if len(p.wanted) > 0 || r.lacking(s) {
+	if len(p.wanted) > 0 || r.lacking(s) || r.long.unreadable > p.meta.Last.Index || r.snapshotFreesSpace() ||
+		r.tailIsFull() && p.sinceBytes > r.cfg.Raft.MaxRetainedBytes/8 {
 		return true
 	}
-	limit := r.cfg.Raft.MaxRetainedBytes
-	if fetching && s.LogBytes < limit/4*3 {
+	used, limit := r.logBytes(), r.logLimit()
+	if fetching && used < limit/4*3 {
 		return false
 	}
-	return r.cfg.SnapshotEntries > 0 && p.since >= r.staggered(r.snapshotEntries()) ||
+	return rested || r.cfg.SnapshotEntries > 0 && p.since >= r.staggered(r.snapshotEntries()) ||
 		r.cfg.SnapshotBytes > 0 && p.sinceBytes >= r.staggered(r.snapshotBytes()) ||
 		// The retained log nears its bound, and the part behind a new snapshot could go.
-		s.LogBytes > limit/2 && p.sinceBytes > limit/8
+		used > limit/2 && p.sinceBytes > limit/8
 }
 
 // snapshotBytes is how much log makes a snapshot due. For a large state it is twice its size, so that snapshots add
 // only half to the bytes written. Many small entries make a restart slow, so for those it is half the state's size.
-// The log stays in memory, so half of what it may retain is the upper bound.
+// The upper bound is half of what memory may retain, or for a long log the size of the state if that is more.
 func (r *Replica) snapshotBytes() int {
-	size := r.snap.bytes
-	if r.cfg.SnapshotBytes >= ampleLog {
+	size, least := r.snap.bytes, r.leastSnapshotBytes()
+	if least >= ampleLog {
 		size = max(size, r.snap.dataBytes) // while the data grows, a snapshot would be as large as the log it replaces
 	}
-	spaced := 2 * size
-	if n := r.cfg.SnapshotEntries; n > 0 && r.snap.since > n/2 {
+	spaced, most := 2*size, uint64(r.cfg.Raft.MaxRetainedBytes/2)
+	n := r.cfg.SnapshotEntries
+	small := n > 0 && r.snap.since > n/2
+	if r.logIsLong() {
+		most = min(max(most, size), math.MaxInt/8)
+		small = small && r.snap.sinceBytes/r.snap.since < 2*(least/n)
+	}
+	if small {
 		spaced = size / 2
 	}
-	return max(r.cfg.SnapshotBytes, int(min(spaced, uint64(r.cfg.Raft.MaxRetainedBytes/2))))
+	return max(least, int(min(spaced, most)))
+}
+
+// leastSnapshotBytes is Tuning.SnapshotBytes. A setting for a long log is lowered to fit memory until that level is in force.
+func (r *Replica) leastSnapshotBytes() int {
+	if r.cfg.LongLogLevel != 0 && !r.logIsLong() {
+		return min(r.cfg.SnapshotBytes, r.cfg.Raft.MaxRetainedBytes/2)
+	}
+	return r.cfg.SnapshotBytes
 }
 
 // ampleLog is the SnapshotBytes from which snapshots are spaced for throughput. A lower setting asks for a short log.
@@ -162,7 +180,7 @@ func dataBytesOf(m Machine) uint64 {
 func (r *Replica) snapshotEntries() int {
 	n := r.cfg.SnapshotEntries
 	if r.cfg.SnapshotBytes > 0 {
-		n = int(min(float64(n)*float64(r.snapshotBytes())/float64(r.cfg.SnapshotBytes), math.MaxInt/2)) // an int can't hold more
+		n = int(min(float64(n)*float64(r.snapshotBytes())/float64(r.leastSnapshotBytes()), math.MaxInt/2)) // an int can't hold more
 	}
 	return n
 }
@@ -189,7 +207,7 @@ func (r *Replica) freeze() {
 	p := &r.snap
 	p.running, p.thawing, p.frozenAt = true, false, r.tick
 	p.saving, p.wanted = p.wanted, nil
-	p.due, p.dueBytes = p.since, p.sinceBytes
+	p.due, p.dueBytes, p.dueData = p.since, p.sinceBytes, p.dataBytes
 	p.since, p.sinceBytes, p.lacking = 0, 0, 0
 	r.job.freeze = true
 }
@@ -203,7 +221,10 @@ func (r *Replica) onSaved(ev Saved) {
 		ev.Meta, ev.Err = p.meta, nil // a fetched snapshot has replaced the state
 	} else if ev.Err != nil {
 		p.failures++
-		p.notAt = r.tick + uint64(r.cfg.SnapshotRetryTicks)<<min(p.failures-1, 6)
+		p.notAt = r.tick + uint64(r.cfg.SnapshotRetryTicks)
+		if !errors.Is(ev.Err, errEncode) { // only a failing disk is spared: the log fills up meanwhile
+			p.notAt = r.tick + uint64(r.cfg.SnapshotRetryTicks)<<min(p.failures-1, 6)
+		}
 		p.since, p.sinceBytes = p.since+p.due, p.sinceBytes+p.dueBytes
 		r.job.thaw = true // if the file failed, the view is still frozen
 		r.metrics.SnapshotErrors.Add(1)
@@ -214,6 +235,7 @@ func (r *Replica) onSaved(ev Saved) {
 		r.log.Info("snapshot saved", "last", ev.Meta.Last.String(), "bytes", ev.Bytes)
 		if ev.Meta.Last.Index > p.meta.Last.Index {
 			r.newest(ev.Meta, ev.Bytes)
+			p.frozenData = p.dueData
 			r.compact(r.core.Status(), slices.ContainsFunc(p.sources, func(w source) bool { return w.fetched > 0 }))
 		}
 	}
@@ -254,11 +276,11 @@ func (r *Replica) wanted() {
 // newest takes a durable snapshot for the newest one.
 func (r *Replica) newest(meta raft.SnapshotMeta, bytes uint64) {
 	p := &r.snap
-	p.meta, p.bytes = meta, bytes
+	p.meta, p.bytes, p.frozenData = meta, bytes, bytes
 	p.keep = meta.Last.Index + 1 - min(meta.Last.Index, raft.Index(r.cfg.TrailingEntries))
 	if r.cfg.SnapshotBytes > 0 {
 		// By bytes, too: 10,000 trailing entries of 64 KiB are 655 MB of memory and disk.
-		p.keep = max(p.keep, r.core.Within(meta.Last.Index, r.cfg.SnapshotBytes/4))
+		p.keep = max(p.keep, r.core.Within(meta.Last.Index, min(r.cfg.SnapshotBytes, r.cfg.Raft.MaxRetainedBytes/2)/4))
 	}
 }
 
@@ -268,7 +290,14 @@ func (r *Replica) newest(meta raft.SnapshotMeta, bytes uint64) {
 // answers and takes no entries, as with a full disk, must not make the log so full that writes stop.
 func (r *Replica) keepFrom(s raft.Status, fetching bool) raft.Index {
 	last, keep := r.snap.meta.Last.Index, r.snap.keep
-	full := s.LogBytes > r.cfg.Raft.MaxRetainedBytes/4*3 // where writes slow down
+	if r.long.unreadable > s.Base.Index {
+		return last + 1
+	}
+	tight := r.diskIsTight()
+	if tight {
+		keep = last + 1
+	}
+	full := r.logBytes() > r.logLimit()/4*3 || r.tailIsFull() || r.space.Low // where writes slow down or stop
 	for _, f := range s.Followers {
 		switch {
 		case f.ID == s.ID:
@@ -278,9 +307,27 @@ func (r *Replica) keepFrom(s raft.Status, fetching bool) raft.Index {
 		case full && r.stuck(f.ID):
 		case f.Active:
 			keep = min(keep, f.Match+1)
+		case r.logIsLong() && !tight:
+			keep = min(keep, r.keepForAbsent(f, s))
 		}
 	}
+	if r.logIsLong() {
+		return max(keep, r.core.Within(last, r.logLimit()/8*7)) // the limit falls when the state shrinks
+	}
 	return max(keep, last+1-min(last, raft.Index(r.cfg.MaxTrailingEntries)))
+}
+
+// keepForAbsent returns the first entry to keep for a follower that does not answer: what it lacks, for as
+// long as that is smaller than a snapshot.
+func (r *Replica) keepForAbsent(f raft.FollowerStatus, s raft.Status) raft.Index {
+	cheaper := r.core.Within(s.Last.Index, int(min(r.snap.bytes, math.MaxInt)))
+	switch {
+	case f.Match == 0: // it has not answered this leader yet
+		return cheaper
+	case f.Match+1 >= cheaper:
+		return f.Match + 1
+	}
+	return s.Last.Index + 1
 }
 
 // stuck reports whether a follower has made no progress for as long as a request may wait.
@@ -295,7 +342,7 @@ func (r *Replica) trim(s raft.Status, fetching bool) {
 	}
 	// Not for a few entries: each compaction is work for the disk.
 	few := raft.Index(max(r.cfg.TrailingEntries/2, 64))
-	if s.LogBytes > r.cfg.Raft.MaxRetainedBytes/2 {
+	if s.LogBytes > r.cfg.Raft.MaxRetainedBytes/2 || r.logBytes() > r.logLimit()/2 || r.diskIsTight() || r.long.unreadable > s.Base.Index {
 		few = 0 // a few large entries can fill a small log
 	}
 	if keep := r.keepFrom(s, fetching); keep > s.Base.Index+1+few {

@@ -126,6 +126,12 @@ func (p *player) next() (happening, input) {
 		m := p.w.messages[p.messages]
 		p.messages++
 		return h, input{"receive " + m.String(), quiet(func(r *raft.Raft) { r.Receive(m) })}
+	case evLoaded:
+		entries := p.w.messages[p.messages].Entries
+		p.messages++
+		return h, input{fmt.Sprintf("loaded %d entries", len(entries)), func(r *raft.Raft) string { return told("ok", r.Loaded(entries)) }}
+	case evRelease:
+		return h, input{fmt.Sprintf("release %d", h.a), quiet(func(r *raft.Raft) { r.Release(raft.Index(h.a)) })}
 	case evPropose:
 		return h, input{fmt.Sprintf("propose %d bytes at %d", h.a, h.b), func(r *raft.Raft) string {
 			return told(r.Propose(p.images.Zeros(int(h.a)), raft.Time(h.b)))

@@ -37,6 +37,9 @@ type Replica struct {
 	commits    commits
 	wrote      uint64 // highest seq on disk
 	space      Space
+	free       FreeSpace
+	freeAt     uint64 // Metrics.WriteBytes when free was reported
+	long       longLog
 	fencedFor  uint64 // highest seq that a peer heard and this disk doesn't know
 	dropped    uint64 // raft.Durable.Dropped
 	resumed    uint64 // raft.Durable.Seq after a dropped write; else 0
@@ -132,6 +135,9 @@ func NewReplica(cfg Config, durable raft.Durable, d Driver, m *Metrics, tick []b
 	if durable.Dropped != 0 {
 		r.resumed = durable.Seq
 	}
+	if r.long.driver, _ = d.(LogDriver); r.long.driver == nil && (cfg.LongLogLevel != 0 || len(durable.Spans) > 0) {
+		return nil, errNoLogReader
+	}
 	r.timeEntry.command = tick
 	if r.level.inForce = durable.Snapshot.Level; r.cfg.InForce != nil {
 		r.cfg.InForce(r.level.inForce)
@@ -187,6 +193,10 @@ func (r *Replica) Handle(ev Event) {
 		r.onFetched(ev)
 	case Space:
 		r.onSpace(ev)
+	case FreeSpace:
+		r.free, r.freeAt = ev, r.metrics.WriteBytes.Load()
+	case LogRead:
+		r.onLogRead(ev)
 	case Tuning:
 		r.onTuning(ev)
 	case Roster:
@@ -233,6 +243,7 @@ func (r *Replica) Flush() {
 	r.group = nil // a later read could come after a write that this round doesn't cover
 	r.followLog()
 	r.sendPackets()
+	r.readLog()
 	r.handJob()
 	r.deliver()
 	r.finishShutdown()
@@ -349,8 +360,13 @@ func (r *Replica) onTick(ev Tick) {
 	r.metrics.Ticks.Add(1)
 	r.tickClocks(ev)
 	r.core.Tick()
+	r.releaseLog()
 	if r.leads() {
-		r.brake.renew(r.core.LogBytes(), r.cfg.Raft.MaxRetainedBytes, max(r.snap.left(r.tick), r.cfg.RequestTicks))
+		used, bound := r.core.LogBytes(), r.cfg.Raft.MaxRetainedBytes
+		if total, limit := r.logBytes(), r.logLimit(); total > limit/4*3 && (used <= bound/4*3 || limit-total < bound-used) {
+			used, bound = total, limit
+		}
+		r.brake.renew(used, bound, max(r.snap.left(r.tick), r.cfg.RequestTicks))
 		r.proposeTime()
 	}
 	// Who waited comes before who came in this turn: room may be scarce.

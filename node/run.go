@@ -18,17 +18,21 @@ import (
 // without closing the store.
 var ErrStore = errors.New("the log could not be written")
 
+// ErrLogRead wraps the error of a read of committed entries that the node had not applied yet.
+var ErrLogRead = errors.New("the log could not be read")
+
 // workers is the Driver and the Saver of a Node: it passes everything to the
 // goroutine that owns the port.
 type workers struct {
 	n *Node
 
-	writes  chan *raft.Write // capacity MaxWrites: the Replica has no more under way
-	jobs    chan *Job        // capacity MaxJobs+1: the same, and one after Stop
-	saves   chan *save       // capacity 1
-	fetches chan fetchOrder  // capacity 1
-	stepped chan struct{}    // capacity 1: the saver has taken a part
-	quit    chan struct{}    // closed: ticker, saver and fetcher end
+	writes  chan *raft.Write   // capacity MaxWrites: the Replica has no more under way
+	jobs    chan *Job          // capacity MaxJobs+1: the same, and one after Stop
+	saves   chan *save         // capacity 1
+	fetches chan fetchOrder    // capacity 1
+	reads   chan [2]raft.Index // capacity 1: first and last entry
+	stepped chan struct{}      // capacity 1: the saver has taken a part
+	quit    chan struct{}      // closed: ticker, saver and fetcher end
 
 	applying   sync.Mutex // owns the Applier. Its goroutine unlocks it only while it waits
 	unfinished bool       // an inline job has begun and not ended, as after a panic; needs applying
@@ -76,6 +80,7 @@ func newWorkers(n *Node) *workers {
 		jobs:    make(chan *Job, n.cfg.MaxJobs+1),
 		saves:   make(chan *save, 1),
 		fetches: make(chan fetchOrder, 1),
+		reads:   make(chan [2]raft.Index, 1),
 		stepped: make(chan struct{}, 1),
 		quit:    make(chan struct{}),
 	}
@@ -102,7 +107,9 @@ func (n *Node) Run(ctx context.Context) error {
 	w.disk.Add(1)
 	// Owns the store. Ends when writes is closed or a write fails; Run waits for it, for a while.
 	go w.runDisk()
-	w.all.Add(4)
+	w.all.Add(5)
+	// Reads released entries from the store. Ends with quit; Run waits for it.
+	go w.runLogReader()
 	// Owns the machine. Ends when jobs is closed; Run waits for it.
 	go w.runApplier()
 	// Owns the snapshot file that is being written. Ends with quit; Run waits for it.
@@ -178,12 +185,48 @@ func (w *workers) runDisk() {
 	}
 }
 
+// runLogReader reads released entries.
+func (w *workers) runLogReader() {
+	defer w.all.Done()
+	defer w.caught("the reader of the log")
+	for {
+		select {
+		case r := <-w.reads:
+			entries, err := w.n.ports.Store.(LogReader).Read(r[0], r[1])
+			w.n.in.slow(LogRead{Entries: entries, Err: err})
+		case <-w.quit:
+			return
+		}
+	}
+}
+
+// Sealed implements LogDriver.
+func (w *workers) Sealed() raft.Index { return w.n.ports.Store.(LogReader).Sealed() }
+
+// ReadLog implements LogDriver.
+func (w *workers) ReadLog(from, to raft.Index) { w.reads <- [2]raft.Index{from, to} }
+
+// saverPatience bounds the applier's wait for one part of a snapshot to be written.
+const saverPatience = time.Second
+
+// awaitSaver is pacer.await.
+func (w *workers) awaitSaver() bool {
+	select {
+	case <-w.stepped:
+		return true
+	case <-time.After(saverPatience):
+	case <-w.quit:
+	}
+	return false
+}
+
 // runApplier works jobs off, and encodes a frozen view between them.
 func (w *workers) runApplier() {
 	defer w.all.Done()
 	defer w.caught("the applier")
 	w.applying.Lock() // and stays locked at the end
 	a := w.n.applier
+	a.pacer.await = w.awaitSaver
 	// Reads go on while scripts run. The first job that does more waits for their end.
 	var next *Job
 	a.Meanwhile = func() {

@@ -66,3 +66,38 @@ func (r *Replica) noSpace() error {
 	}
 	return e
 }
+
+// FreeSpace reports the free bytes on the disk, and the thresholds for Space.Low and Space.Full.
+// The node uses it to compact its log before the disk fills up.
+type FreeSpace struct{ Bytes, Low, Full uint64 }
+
+func (FreeSpace) event() {}
+
+// minReclaim is the least that a snapshot must free to be taken for disk space: a segment of the log.
+const minReclaim = 16 << 20
+
+// freeBytes estimates the free space now, from the last report and the entries since.
+func (r *Replica) freeBytes() int64 {
+	return int64(r.free.Bytes) - int64(r.metrics.WriteBytes.Load()-r.freeAt)*3/2
+}
+
+// snapshotSpace estimates the size of a new snapshot file.
+func (r *Replica) snapshotSpace() int64 { return int64(r.snap.dataBytes + r.snap.dataBytes/8) }
+
+// diskIsTight reports whether space would be low by the time that one more snapshot is written.
+func (r *Replica) diskIsTight() bool {
+	need := r.snapshotSpace()
+	return r.free.Low > 0 && r.freeBytes() < int64(r.free.Low)+need+max(need/2, 2*minReclaim)
+}
+
+// snapshotFreesSpace reports whether the disk is tight, and a snapshot fits and would free enough to be worth it.
+func (r *Replica) snapshotFreesSpace() bool {
+	p, need := &r.snap, r.snapshotSpace()
+	worth := int64(minReclaim)
+	if !r.space.Low {
+		worth = max(worth, need/4)
+	}
+	reclaimed := int64(p.sinceBytes) + int64(p.frozenData) - int64(p.dataBytes)
+	// A full disk leaves half of its reserve to the log, since only a snapshot gets it out of that state.
+	return r.diskIsTight() && reclaimed >= worth && r.freeBytes()-need > int64(r.free.Full/2)
+}

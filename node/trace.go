@@ -36,7 +36,7 @@ type recorder struct {
 type window struct {
 	start    *raft.Raft // nobody changes it any more
 	events   []happening
-	messages []raft.Message      // of evReceive, in order
+	messages []raft.Message      // of evReceive and evLoaded, in order
 	metas    []raft.SnapshotMeta // of evCompact and evInstalled
 	members  []raft.Member       // of evChangeMember with the flag
 
@@ -79,6 +79,8 @@ const (
 	evLow          happeningKind = 16 // flag
 	evInTransit    happeningKind = 17 // a: id
 	evReadFor      happeningKind = 18 // a: id, b: term
+	evRelease      happeningKind = 19 // a: index
+	evLoaded       happeningKind = 20 // a message that only has the entries
 	evOutput       happeningKind = 15 // flag: room to write, install: room to install, a: bytes to apply, b: digest of what came, c: 1 if entries are held
 )
 
@@ -144,14 +146,31 @@ func (c *core) Tick() {
 
 // Receive records and receives.
 func (c *core) Receive(m raft.Message) {
-	if c.rec != nil {
-		w := c.begin()
-		w.messages = append(w.messages, m)
-		w.add(happening{kind: evReceive})
-		w.bytes += messageBytes(&m)
-		c.rec.mu.Unlock()
-	}
+	c.noteMessage(evReceive, &m)
 	c.Raft.Receive(m)
+}
+
+func (c *core) noteMessage(kind happeningKind, m *raft.Message) {
+	if c.rec == nil {
+		return
+	}
+	w := c.begin()
+	w.messages = append(w.messages, *m)
+	w.add(happening{kind: kind})
+	w.bytes += messageBytes(m)
+	c.rec.mu.Unlock()
+}
+
+// Release records and releases.
+func (c *core) Release(through raft.Index) {
+	c.note(happening{kind: evRelease, a: uint64(through)})
+	c.Raft.Release(through)
+}
+
+// Loaded records and loads.
+func (c *core) Loaded(entries []raft.Entry) error {
+	c.noteMessage(evLoaded, &raft.Message{Entries: entries})
+	return c.Raft.Loaded(entries)
 }
 
 // Propose records and proposes.

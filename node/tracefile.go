@@ -95,7 +95,7 @@ func (w *window) appendEvents(b []byte) []byte {
 		b = binary.AppendUvarint(b, h.b)
 		b = binary.AppendUvarint(b, h.c)
 		switch {
-		case h.kind == evReceive:
+		case h.kind == evReceive || h.kind == evLoaded:
 			buf = raft.AppendTraceMessage(buf[:0], &messages[0])
 			messages = messages[1:]
 		case h.kind == evCompact || h.kind == evInstalled:
@@ -177,9 +177,9 @@ func (w *window) readEvents(d *packetReader, images *raft.ImageReader) error {
 		switch {
 		case d.err != nil:
 			return d.err
-		case h.kind < evTick || h.kind > evReadFor || flags > 3:
+		case h.kind < evTick || h.kind > evLoaded || flags > 3:
 			return fmt.Errorf("event of kind %d, flags %d", h.kind, flags)
-		case h.kind == evReceive:
+		case h.kind == evReceive || h.kind == evLoaded:
 			var m raft.Message
 			m, err = images.Message(d.bytes())
 			w.messages = append(w.messages, m)

@@ -19,7 +19,7 @@ type Bolt struct {
 	opts   Options
 	lock   *os.File
 	keeper *keeper
-	spares spareSwitch
+	spares spareLimit
 
 	confirmer *confirmer
 	reader    sealedLog
@@ -403,9 +403,9 @@ func (b *Bolt) hand() {
 	}
 }
 
-// KeepSpares(false) deletes the spare segments, and keeps no new ones until KeepSpares(true).
-// It returns at once. Any goroutine may call it.
-func (b *Bolt) KeepSpares(keep bool) { b.spares.set(keep) }
+// LimitSpares replaces Options.Spares by as many segments as fit into bytes. Those above
+// that are deleted in the background. Any goroutine may call it.
+func (b *Bolt) LimitSpares(bytes int64) { b.spares.set(bytes / b.opts.SegmentBytes) }
 
 // Transactions counts the transactions since Open. Any goroutine may call it.
 func (b *Bolt) Transactions() uint64 { return b.transactions.Load() }

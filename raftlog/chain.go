@@ -45,7 +45,7 @@ func readChainTail(dir string, fromDisk bool, released func([]raft.Entry)) (*cha
 		buf   []byte
 		parts [][]raft.Entry
 		older []raft.Durable // the spans of each released segment
-		end   raft.Index // older segments count below it
+		end   raft.Index     // older segments count below it
 		prev  raft.EntryID
 		seq   uint64
 	)

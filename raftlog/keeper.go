@@ -25,17 +25,17 @@ type keeper struct {
 	done   chan struct{}
 	spares []string // paths
 	image  []byte   // what a segment begins with; made when the first is wanted
-	wanted *spareSwitch
+	limit  *spareLimit
 }
 
-// spareSwitch tells the keeper whether to keep spares.
-type spareSwitch struct {
-	off  atomic.Bool
-	wake chan struct{} // capacity 1
+// spareLimit is the number of spares to keep. Any goroutine may set it.
+type spareLimit struct {
+	count atomic.Int64
+	wake  chan struct{} // capacity 1
 }
 
-func (s *spareSwitch) set(keep bool) {
-	if s.off.Store(!keep); !keep {
+func (s *spareLimit) set(count int64) {
+	if s.count.Swap(count) > count {
 		select {
 		case s.wake <- struct{}{}:
 		default:
@@ -58,8 +58,8 @@ type made struct {
 	err     error
 }
 
-func newKeeper(dir string, o Options, wanted *spareSwitch) *keeper {
-	k := &keeper{dir: dir, opts: o, jobs: make(chan job, 1), made: make(chan made, 1), done: make(chan struct{}), wanted: wanted}
+func newKeeper(dir string, o Options, limit *spareLimit) *keeper {
+	k := &keeper{dir: dir, opts: o, jobs: make(chan job, 1), made: make(chan made, 1), done: make(chan struct{}), limit: limit}
 	// Owns files that are not yet or no longer in use. Ends when jobs is closed;
 	// Bolt.Close waits for it. Where the process ends by a fault, nobody waits.
 	go func() {
@@ -71,8 +71,8 @@ func newKeeper(dir string, o Options, wanted *spareSwitch) *keeper {
 					return
 				}
 				k.do(j)
-			case <-wanted.wake:
-				k.removeSpares()
+			case <-limit.wake:
+				k.trimSpares()
 			}
 		}
 	}()
@@ -101,13 +101,14 @@ func (k *keeper) do(j job) {
 	}
 }
 
-func (k *keeper) removeSpares() {
-	for _, path := range k.spares {
-		if err := os.Remove(path); err != nil {
+// trimSpares deletes the spares above the limit.
+func (k *keeper) trimSpares() {
+	for n := len(k.spares); n > 0 && int64(n) > k.limit.count.Load(); n-- {
+		if err := os.Remove(k.spares[n-1]); err != nil {
 			k.opts.Logger.Warn("removing a spare log segment", "err", err)
 		}
+		k.spares = k.spares[:n-1]
 	}
-	k.spares = nil
 }
 
 // spare renames files out of the log until there are enough spares and returns
@@ -115,7 +116,7 @@ func (k *keeper) removeSpares() {
 func (k *keeper) spare(numbers []uint64) (rest []uint64, err error) {
 	before := len(k.spares)
 	for n, number := range numbers {
-		if len(k.spares) >= k.opts.Spares || k.wanted.off.Load() {
+		if int64(len(k.spares)) >= k.limit.count.Load() {
 			rest = append(rest, numbers[n:]...)
 			break
 		}

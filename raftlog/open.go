@@ -34,7 +34,8 @@ func Open(dir string, o Options) (_ *Bolt, err error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Bolt{dir: dir, opts: o, lock: lock, spares: spareSwitch{wake: make(chan struct{}, 1)}}
+	b := &Bolt{dir: dir, opts: o, lock: lock, spares: spareLimit{wake: make(chan struct{}, 1)}}
+	b.spares.set(int64(o.Spares))
 	if err := b.open(); err != nil {
 		if b.active != nil {
 			b.active.db.Close()

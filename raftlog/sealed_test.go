@@ -136,6 +136,6 @@ func TestSparesAreReleased(t *testing.T) {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "spares", func() bool { b.hand(); return spares() >= 4 })
-	b.KeepSpares(false)
+	b.LimitSpares(0)
 	testenv.Eventually(t, "the spares to be deleted", func() bool { return spares() == 0 })
 }

@@ -1,0 +1,9 @@
+package statemachine
+
+// ViewBytes returns what the frozen view holds back for writes, and the limit at which it is given up.
+func (m *Machine) ViewBytes() (held, limit int64) {
+	if v := m.st.view; v != nil {
+		return v.bytes, v.limit
+	}
+	return 0, 0
+}
