@@ -210,15 +210,13 @@ func heap() float64 {
 	return float64(s.HeapAlloc)
 }
 
-// BenchmarkMemory reports the bytes of heap for a key: with the entry that lends the value,
-// after a snapshot settled it, and after restoring.
+// BenchmarkMemory reports the bytes of heap for a key: after writing it, and after restoring.
 func BenchmarkMemory(b *testing.B) {
 	for b.Loop() {
 		empty := heap()
 		m := fill(b, benchKeys)
-		b.ReportMetric((heap()-empty)/benchKeys, "B/key-lent")
+		b.ReportMetric((heap()-empty)/benchKeys, "B/key")
 		content, mt := encode(b, m), meta(m)
-		b.ReportMetric((heap()-empty-float64(cap(content)))/benchKeys, "B/key-settled")
 		at := time.Now()
 		runtime.GC()
 		b.ReportMetric(float64(time.Since(at).Milliseconds()), "ms-gc")

@@ -6,7 +6,7 @@ import (
 	"github.com/raftkv/raftkv/raft"
 )
 
-// A SET of a key that is there allocates nothing: its value is the log's for now.
+// A SET of a key that is there allocates only the copy of its value.
 func TestCostOfASet(t *testing.T) {
 	r := newRig(t)
 	c := cmd(OpSet, "0123456789abcdef", string(make([]byte, 256)))
@@ -18,7 +18,7 @@ func TestCostOfASet(t *testing.T) {
 		at.Index++
 		r.m.Apply(raft.Entry{EntryID: at, Type: raft.EntryCommand, Time: r.m.Now(), Data: data}, dst[:0])
 	})
-	if allocs > 0 {
-		t.Errorf("%v allocations a SET, want none", allocs)
+	if allocs > 1 {
+		t.Errorf("%v allocations a SET, want 1", allocs)
 	}
 }

@@ -106,7 +106,6 @@ func (ex *executor) moveKey(c *Command, _ *item, dst []byte) []byte {
 		return appendInt(dst, 0)
 	}
 	s.use(from)
-	it.Settle() // the moved item gets another version
 	moved, deadline := it.Content(), it.Deadline()
 	s.Remove(it, "move_from", store.OfAny)
 	s.use(to)

@@ -401,9 +401,6 @@ func (v *view) stepKeys(d *frozenDB, dst []byte, limit int) (out []byte, done bo
 		if d.any && it.Key() <= d.key {
 			return true
 		}
-		if it.Version() <= frozen {
-			it.Settle()
-		}
 		old(it)
 		if stopped = full(); stopped {
 			return false

@@ -78,12 +78,6 @@ func TestFrozenViewIsAPointInTime(t *testing.T) {
 			t.Fatalf("%d bytes held back at the end", held)
 		}
 		a.Thaw()
-		a.st.Keys().Scan(func(it *item) bool {
-			if it.Borrowed() && it.Version() <= uint64(at.Last.Index) {
-				t.Fatalf("key %q of entry %d is still lent by the log, which the snapshot of %d lets go", it.Key(), it.Version(), at.Last.Index)
-			}
-			return true
-		})
 
 		// And it restores: the same state, the same bytes again.
 		b := New(DefaultLimits())

@@ -109,7 +109,6 @@ func (ex *executor) rename(c *Command, _ *item, dst []byte) []byte {
 	if there != nil && nx {
 		return appendInt(dst, 0)
 	}
-	it.Settle() // the other item is another version
 	value, deadline := it.Content(), it.Deadline()
 	s.Remove(it, "rename_from", store.OfAny)
 	s.Put(there, to, value, deadline, "rename_to", store.OfAny)
@@ -148,7 +147,6 @@ func (ex *executor) copyKey(c *Command, _ *item, dst []byte) []byte {
 	if dst, bad := ex.tooLarge(to, 0, dst); bad {
 		return dst
 	}
-	it.Settle() // the other item is another version
 	// Both have the same bytes, which nobody changes. The room behind them stays
 	// that of the first one: APPEND to the second moves it.
 	s.Put(there, to, it.Content().Clone(), it.Deadline(), "copy_to", store.OfAny)

@@ -507,9 +507,8 @@ func (l *lends) do(c Command) {
 	l.raw(data)
 }
 
-// Of an entry that a snapshot covers the state keeps no bytes, whatever was done to
-// the key since: not before the view, and not while it was walked either.
-func TestASnapshotSettlesWhatTheLogLent(t *testing.T) {
+// The state keeps no bytes of an entry, so that the log can leave memory.
+func TestStateOwnsItsValues(t *testing.T) {
 	l := &lends{rig: newRig(t)}
 	before := []Command{
 		cmd(OpSet, "set", "value"), cmd(OpMSet, "m", "value"), cmd(OpAppend, "app", "value"), cmd(OpAppend, "app", "more"),
@@ -520,25 +519,13 @@ func TestASnapshotSettlesWhatTheLogLent(t *testing.T) {
 	for _, c := range before {
 		l.do(c)
 	}
-	if err := l.m.Freeze(); err != nil {
-		t.Fatal(err)
-	}
-	covered := len(l.data)
-	// Newer versions of keys that the walk has not met yet, with values of before.
 	for _, c := range []Command{
 		cmd(OpRename, "x1", "a1"), cmd(OpCopy, "x2", "a2"), cmd(OpExpire, "timed").with(1e9, FlagIn),
 		cmd(OpExpire, "x3").with(1e9, FlagIn), cmd(OpPersist, "x3"), cmd(OpGetEx, "x4").with(1e9, FlagIn), cmd(OpSet, "new", "lent"),
 	} {
 		l.do(c)
 	}
-	for done := false; !done; {
-		var err error
-		if _, done, err = l.m.Step(nil, 1); err != nil {
-			t.Fatal(err)
-		}
-	}
-	l.m.Thaw()
-	for _, data := range l.data[:covered] {
+	for _, data := range l.data {
 		clear(data)
 	}
 	l.m.st.check(t)
@@ -546,8 +533,5 @@ func TestASnapshotSettlesWhatTheLogLent(t *testing.T) {
 	want := `["value" "value" "valuemore" "valuemore" "value" "value" "value" "value" "value" "value" "value" "value" "value" "lent"]`
 	if got := l.query(all); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
-	}
-	if it := l.m.st.Get([]byte("new")); !it.Borrowed() {
-		t.Error("a value that no snapshot covers is a copy: the log and the state hold it twice")
 	}
 }

@@ -28,8 +28,6 @@ const birthBuckets = 4096
 //
 // Invariants (check in the tests verifies them):
 //
-//	a value that is lent is a part of the entry of its item's version; of the versions up
-//	  to that of the last view that was walked to its end none is
 //	the list from oldest to newest holds all sessions, ascending by used and by usedAt
 //	lasting is the sum of all elements of sessions, users and scripts, birthSum that of births
 type state struct {

@@ -100,7 +100,7 @@ func (s *state) assign(c *Command, it *item, deadline int64) {
 	}
 	switch {
 	case deadline == 0 || deadline > s.NowMillis():
-		it = s.BorrowString(it, c.Args[0], c.Args[1], deadline, "set")
+		it = s.CopyString(it, c.Args[0], c.Args[1], deadline, "set")
 		if c.Flags&(FlagIn|FlagAt) != 0 {
 			s.noted(it, "expire", store.OfAny)
 		}
@@ -164,7 +164,7 @@ func (ex *executor) pairsTooLarge(pairs [][]byte, dst []byte) ([]byte, bool) {
 
 func (ex *executor) setPairs(pairs [][]byte) {
 	for i := 0; i < len(pairs); i += 2 {
-		ex.st.BorrowString(ex.st.FindForWrite(pairs[i]), pairs[i], pairs[i+1], 0, "set")
+		ex.st.CopyString(ex.st.FindForWrite(pairs[i]), pairs[i], pairs[i+1], 0, "set")
 	}
 }
 

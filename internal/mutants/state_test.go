@@ -62,10 +62,7 @@ var stateMutants = []mutant{
 	{"MSETNX writes what it may", "a command takes effect whole or not at all", "statemachine/strings.go", []edit{
 		{"\t\tif _, live := ex.st.Find(c.Args[i]); live {\n\t\t\treturn appendInt(dst, 0)\n\t\t}\n", "\t\t_ = i\n"},
 	}, []string{"statemachine TestMachineAgainstModel"}},
-	{"a value stays in the log's memory", "of an entry that a snapshot covers nothing is kept", "statemachine/internal/codec/bytes.go", []edit{
+	{"a value stays in the log's memory", "the state owns its values", "statemachine/internal/codec/bytes.go", []edit{
 		{"	v := make([]byte, len(value))\n	copy(v, value)\n	return v\n", "	return value\n"},
-	}, []string{"statemachine TestASnapshotSettlesWhatTheLogLent"}},
-	{"a copied key borrows of an older entry", "of an entry that a snapshot covers nothing is kept", "statemachine/keys.go", []edit{
-		{"\tit.Settle() // the other item is another version\n\t// Both", "\t// Both"},
-	}, []string{"statemachine TestASnapshotSettlesWhatTheLogLent"}},
+	}, []string{"statemachine TestStateOwnsItsValues"}},
 }

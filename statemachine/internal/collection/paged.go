@@ -79,16 +79,6 @@ func (c Content) WithSum() Content {
 	return Content{Large: p}
 }
 
-// Copied returns a string that shares no bytes with c, which must not be in pages.
-func (c Content) Copied() Content {
-	if c.Large == nil {
-		return Content{Flat: codec.Clone(c.Flat)}
-	}
-	p := c.long()
-	p.whole = bytes.Clone(p.whole)
-	return Content{Large: p}
-}
-
 // long returns a new version of the string.
 func (c Content) long() *LongString {
 	if c.Large == nil {

@@ -29,10 +29,9 @@ type Item struct {
 const (
 	keyFar     = 1 << 31 // the key is in a string of its own
 	valueRoom  = 1 << 30 // the value has room behind it, up to roomFor its length
-	valueLent  = 1 << 29 // the value is a part of the entry of this version, see Store.BorrowString
 	valueLarge = 1 << 28 // the value is a large collection or a collection.LongString
 	kindShift  = 25      // the kind of the value, 3 bits
-	keyBits    = keyFar | valueRoom | valueLent | valueLarge | 7<<kindShift
+	keyBits    = keyFar | valueRoom | valueLarge | 7<<kindShift
 )
 
 // NewItem makes an item with its own copy of the key.
@@ -129,13 +128,6 @@ func (it *Item) setValue(value []byte) {
 	it.valueLen = uint32(len(value))
 	if it.data = nil; len(value) > 0 {
 		it.data = unsafe.SliceData(value)
-	}
-}
-
-// Settle gives a borrowed value memory of its own.
-func (it *Item) Settle() {
-	if it.keyLen&valueLent != 0 { // only strings are lent
-		it.setContent(it.Content().Copied())
 	}
 }
 
@@ -268,5 +260,3 @@ func (it *Item) Version() uint64 { return it.version }
 // Deadline returns the expiry in milliseconds of log time, or 0.
 func (it *Item) Deadline() int64 { return it.deadline }
 
-// Borrowed reports whether the value is still part of a log entry, see Store.BorrowString.
-func (it *Item) Borrowed() bool { return it.keyLen&valueLent != 0 }

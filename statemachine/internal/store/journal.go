@@ -109,7 +109,6 @@ type undoStep struct {
 	edits    *collection.Edits // of content, unless that is a clone
 	version  uint64            // 0: the key was missing
 	deadline int64
-	lent     bool
 }
 
 // deletedItem restores an item that the transaction deleted without any other change. It takes
@@ -140,7 +139,7 @@ func (s *Store) saveItem(it *Item) {
 	if !j.needs(it) {
 		return
 	}
-	step := undoStep{in: s.selected, it: it, content: it.Content(), version: it.version, deadline: it.deadline, lent: it.keyLen&valueLent != 0}
+	step := undoStep{in: s.selected, it: it, content: it.Content(), version: it.version, deadline: it.deadline}
 	if step.edits = step.content.Record(); step.edits == nil {
 		step.content = step.content.Clone()
 	}

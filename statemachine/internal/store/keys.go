@@ -5,6 +5,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/raftkv/raftkv/statemachine/internal/codec"
 	"github.com/raftkv/raftkv/statemachine/internal/collection"
 )
 
@@ -77,13 +78,9 @@ func (s *Store) SetString(it *Item, key, value []byte, deadline int64, event str
 	return s.Put(it, key, collection.Content{Flat: value}, deadline, event, OfStrings)
 }
 
-// BorrowString is SetString for a value that is part of the running entry. The log keeps the entry until
-// a snapshot covers it, so the value is in memory once. The snapshot calls Item.Settle on each
-// such item, because a small value would otherwise keep its whole entry alive.
-func (s *Store) BorrowString(it *Item, key, value []byte, deadline int64, event string) *Item {
-	it = s.SetString(it, key, value, deadline, event)
-	it.keyLen |= valueLent
-	return it
+// CopyString is SetString for a value that is part of the running entry. It copies the value.
+func (s *Store) CopyString(it *Item, key, value []byte, deadline int64, event string) *Item {
+	return s.SetString(it, key, codec.Clone(value), deadline, event)
 }
 
 // Put stores a value of any type.
@@ -221,7 +218,6 @@ func (s *Store) RemoveEmptied(it *Item, event string, class byte) {
 // SetDeadline changes the expiry of a key; 0 is none. It reports no event.
 func (s *Store) SetDeadline(it *Item, deadline int64) {
 	k := s.beginChange(it)
-	it.Settle()
 	s.schedule(it, deadline)
 	s.endChange(it, k)
 }

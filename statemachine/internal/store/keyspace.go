@@ -82,9 +82,6 @@ func (ks *Keyspace) revert(old *undoStep) {
 	if it.version = old.version; it.version == 0 {
 		return
 	}
-	if old.lent {
-		it.keyLen |= valueLent
-	}
 	ks.reinsert(it, old.deadline)
 }
 
@@ -124,10 +121,8 @@ func (ks *Keyspace) account(it *Item, sign int64) {
 func (ks *Keyspace) rehashLongStrings() {
 	ks.tree.Scan(func(it *Item) bool {
 		if it.Kind() == collection.KindString && it.Size() > collection.ShortString {
-			lent := it.keyLen & valueLent
 			ks.running.Sub(it.sum())
 			it.setContent(it.Content().WithSum())
-			it.keyLen |= lent
 			ks.running.Add(it.sum())
 		}
 		return true
