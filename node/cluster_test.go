@@ -192,7 +192,7 @@ type host struct {
 	members raft.Configuration
 	fatal   error
 
-	hungDisk, hungApplier, badSave, slowFetch, down bool
+	hungDisk, hungApplier, badSave, badRead, slowFetch, down bool
 
 	part int // bytes of a snapshot's parts
 
@@ -257,6 +257,9 @@ func newCluster(t testing.TB, n int, change func(*Config)) *cluster {
 func (h *host) start() {
 	h.m, h.metrics = &machine{twist: h.twist}, &Metrics{}
 	d := h.disk.Durable
+	if h.cfg.LongLogLevel != 0 {
+		d.Release(d.State.Commit, 1000)
+	}
 	if h.refetch > 0 {
 		d.Snapshot, d.Refetch = birth(len(h.c.hosts)), h.refetch
 	}

@@ -291,8 +291,8 @@ func TestAllOfARoomIsRecorded(t *testing.T) {
 // A method of the core that changes it and is not recorded would spoil every
 // replay: each must be known here, as recorded or as one that only looks.
 func TestEveryInputIsRecorded(t *testing.T) {
-	recorded := "Tick Receive Propose ChangeMember Read ReadFor Transfer Wrote Compact Installed Fetching Unreachable SetFull SetLow SetFence Applied InTransit Output"
-	looks := "AbsurdTerm AppendImage AppendState AppendSummary AppendText Backlog CheckChange Clone Commit Expire Hash Last LastTime Leader Log LogBytes LowSpace Role Status Term Verify Vouch Within" // Expire is for model checkers
+	recorded := "Release Loaded Tick Receive Propose ChangeMember Read ReadFor Transfer Wrote Compact Installed Fetching Unreachable SetFull SetLow SetFence Applied InTransit Output"
+	looks := "Missing Released AbsurdTerm AppendImage AppendState AppendSummary AppendText Backlog CheckChange Clone Commit Expire Hash Last LastTime Leader Log LogBytes LowSpace Role Status Term Verify Vouch Within" // Expire is for model checkers
 	outer, inner := reflect.TypeFor[*core](), reflect.TypeFor[*raft.Raft]()
 	for i := range inner.NumMethod() {
 		name := inner.Method(i).Name

@@ -68,10 +68,11 @@ func (r *Raft) Leader() NodeID { return r.leader }
 // Commit is the highest index known to be committed.
 func (r *Raft) Commit() Index { return r.commit }
 
-// Backlog returns the committed entries that Output has not handed out yet. They must not be changed.
+// Backlog returns the committed entries that Output has not handed out yet, except released ones from before
+// this start. They must not be changed.
 func (r *Raft) Backlog() iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {
-		for i := max(r.handed, r.log.base.Index) + 1; i <= min(r.commit, r.log.last().Index); i++ {
+		for i := max(r.handed, r.log.head().Index) + 1; i <= min(r.commit, r.log.last().Index); i++ {
 			if !yield(r.log.at(i)) {
 				return
 			}

@@ -161,6 +161,9 @@ func (h *host) load() error {
 		return err
 	}
 	h.asked, h.toldOf, h.given = durable.Seq, durable.Seq, durable.Base.Index+raft.Index(len(durable.Entries))
+	if tail, on := w.longLog(); on {
+		durable.Release(durable.State.Commit-min(durable.State.Commit, tail), 500)
+	}
 	durable.Refetch = h.refetch
 	if h.refetch > 0 {
 		if err := h.setAside(); err != nil {

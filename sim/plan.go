@@ -249,6 +249,9 @@ func (h *host) nodeConfig() node.Config {
 		c.MaxLevel = known
 		c.Level = func(n uint32) []byte { return statemachine.LevelCommand(nil, n) }
 	}
+	if _, on := w.longLog(); on {
+		c.LongLogLevel = 1
+	}
 	c.InForce = func(level uint32) {
 		h.tagging = level >= c.Tags.Level()
 		if level >= statemachine.OneSyncLevel {

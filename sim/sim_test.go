@@ -63,7 +63,7 @@ func TestReplicas(t *testing.T) {
 }
 
 // effects are what comes of faults, and what they are aimed at.
-var effects = []string{"unsent-packet", "lost-write", "unheard-write", "disk-error", "power-in-file", "install", "snapshot", "rotten", "rot-noticed"}
+var effects = []string{"unsent-packet", "lost-write", "unheard-write", "disk-error", "power-in-file", "install", "snapshot", "rotten", "rot-noticed", "log-read", "log-read-error"}
 
 // kinds are requests that must have come up, as op.what calls them.
 var kinds = []string{

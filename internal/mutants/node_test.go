@@ -4,6 +4,15 @@ package mutants
 const replicas = "sim TestReplicas"
 
 var nodeMutants = []mutant{
+	{"no log is kept for an absent follower", "a follower gets only what it missed", "node/policy.go", []edit{
+		{"case r.logIsLong() && !tight:", "case false:"},
+	}, []string{"node TestLogStaysForAnAbsentFollower"}},
+	{"an unreadable log is not replaced", "after a failed read the leader offers a snapshot", "node/policy.go", []edit{
+		{" || r.long.unreadable > p.meta.Last.Index", ""},
+	}, []string{"node TestUnreadableLog"}},
+	{"writes do not wait for the snapshot", "writers slow down before a snapshot is given up", "node/pace.go", []edit{
+		{"grew > 0 && held > limit/4", "grew > 0 && held > limit"},
+	}, []string{"node TestWritesWaitForTheSnapshot"}},
 	{"a replaced write counts as applied", "outcomes: applied, surely not applied and unknown are never merged", "node/tickets.go", []edit{
 		{"		if entries[id.Index-first.Index].Term == id.Term {\n			return isApplied\n		}\n		return isReplaced", "		return isApplied"},
 	}, []string{"node TestJudge"}},

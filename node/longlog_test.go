@@ -1,0 +1,148 @@
+package node
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/raft"
+)
+
+func (h *host) Sealed() raft.Index { return h.disk.Base.Index + raft.Index(len(h.disk.Entries)) }
+
+func (h *host) ReadLog(from, to raft.Index) {
+	read := LogRead{Err: errors.New("input/output error")}
+	if base := h.disk.Base.Index; !h.badRead && from > base {
+		read = LogRead{Entries: h.disk.Entries[from-base-1 : to-base]}
+	}
+	h.events = append(h.events, read)
+}
+
+const longState = 100_000
+
+// longCluster returns the leader of a cluster whose snapshot is five times as large as its memory for the log.
+func longCluster(t *testing.T) (*cluster, *host) {
+	c := newCluster(t, 3, func(cfg *Config) {
+		cfg.LongLogLevel, cfg.SnapshotBytes = 1, 4000
+		cfg.Raft.MaxRetainedBytes, cfg.Raft.MaxAppendBytes = longState/5, 2000
+	})
+	for _, h := range c.hosts {
+		h.part = longState
+	}
+	h := c.elect(1)
+	c.write(h, "", longState)
+	for _, h := range c.hosts {
+		h.r.Handle(TakeSnapshot{Done: func(raft.SnapshotMeta, error) {}})
+	}
+	c.tick(2 * lookTicks)
+	return c, h
+}
+
+// write adds about so many bytes to the log. With the prefix "saw " the state does not grow.
+func (c *cluster) write(h *host, prefix string, bytes int) {
+	c.t.Helper()
+	for range bytes / 1000 {
+		k := h.client()
+		k.submit(prefix + strings.Repeat("v", 1000-entryOverhead-len(prefix)))
+		if c.tick(1); k.replies[1].Outcome != Applied {
+			c.t.Fatalf("write: %+v", k.replies[1])
+		}
+	}
+}
+
+func TestLongLogSpacesSnapshotsByTheState(t *testing.T) {
+	c, h := longCluster(t)
+	before := h.metrics.Snapshots.Load()
+	c.write(h, "saw ", 5*longState)
+	if n := h.metrics.Snapshots.Load() - before; n < 4 || n > 5 {
+		t.Errorf("%d snapshots for a log of five times the state", n)
+	}
+	if bytes := h.r.core.LogBytes(); bytes > 2000 {
+		t.Errorf("%d bytes of log are in memory", bytes)
+	}
+}
+
+func TestLogStaysForAnAbsentFollowerWhileThatIsCheaper(t *testing.T) {
+	for _, tc := range []struct {
+		missed  int
+		fetches uint64
+	}{{longState * 4 / 10, 0}, {longState * 3, 1}} {
+		c, h := longCluster(t)
+		c.write(h, "saw ", longState*7/10) // so that a snapshot is due during the absence
+		away := c.host(3)
+		away.down = true
+		c.write(h, "saw ", tc.missed)
+		c.tick(2 * lookTicks)
+		away.down = false
+		away.restart()
+		c.tick(5 * lookTicks)
+		if n := away.metrics.Fetches.Load(); n != tc.fetches || away.m.Hash() != h.m.Hash() || away.r.applied != h.r.applied {
+			t.Errorf("missed %d bytes: %d fetches, applied %d of %d", tc.missed, n, away.r.applied, h.r.applied)
+		}
+	}
+}
+
+func TestUnreadableLogIsReplacedByASnapshot(t *testing.T) {
+	c, h := longCluster(t)
+	away := c.host(3)
+	away.down, h.badRead = true, true
+	c.write(h, "", longState/4)
+	away.down = false
+	c.tick(5 * lookTicks)
+	if away.metrics.Fetches.Load() != 1 || away.m.Hash() != h.m.Hash() || h.metrics.LogReadErrors.Load() == 0 || h.fatal != nil {
+		t.Errorf("%d fetches, applied %d of %d, fatal: %v", away.metrics.Fetches.Load(), away.r.applied, h.r.applied, h.fatal)
+	}
+	h.restart()
+	c.host(2).badRead = true
+	c.host(2).restart()
+	if c.tick(1); !errors.Is(c.host(2).fatal, ErrLogRead) {
+		t.Errorf("a node that cannot read what it must apply: %v", c.host(2).fatal)
+	}
+}
+
+func TestQuietNodeShortensItsLog(t *testing.T) {
+	c, h := longCluster(t)
+	c.write(h, "saw ", longState/2)
+	before, minute := h.metrics.Snapshots.Load(), int(quietTime/h.cfg.Tick)
+	if c.tick(minute - int(time.Second/h.cfg.Tick)); h.metrics.Snapshots.Load() != before {
+		t.Error("a snapshot before the node was quiet")
+	}
+	if c.tick(2 * minute); h.metrics.Snapshots.Load() != before+1 {
+		t.Errorf("%d snapshots on a quiet node", h.metrics.Snapshots.Load()-before)
+	}
+}
+
+// meteredMachine has a frozen view that holds 100 bytes for each entry, until it is encoded.
+type meteredMachine struct {
+	machine
+	held, peak int64
+}
+
+const viewLimit = 10_000
+
+func (m *meteredMachine) Apply(e raft.Entry, dst []byte) []byte {
+	if len(m.frozen) > 0 {
+		m.held += 100
+		m.peak = max(m.peak, m.held)
+	}
+	return m.machine.Apply(e, dst)
+}
+
+func (m *meteredMachine) ViewBytes() (held, limit int64) { return m.held, viewLimit }
+func (m *meteredMachine) DataBytes() int64               { return longState }
+
+func TestWritesWaitForTheSnapshotInsteadOfAbortingIt(t *testing.T) {
+	h := newCluster(t, 1, nil).host(1)
+	m := &meteredMachine{machine: machine{list: []string{strings.Repeat("v", longState)}}}
+	a := NewApplier(m, raft.SnapshotMeta{}, h, h.metrics, nil)
+	a.pacer.meter, a.pacer.stepBytes = m, 500
+	a.Do(&Job{freeze: true})
+	job := &Job{}
+	for i := range raft.Index(1000) {
+		job.entries = append(job.entries, raft.Entry{EntryID: raft.EntryID{Term: 1, Index: i + 1}, Type: raft.EntryNoop})
+	}
+	if a.Do(job); a.Freezing() || m.peak > viewLimit || m.peak < viewLimit/2 {
+		t.Errorf("the view held up to %d bytes of %d; still frozen: %t", m.peak, viewLimit, a.Freezing())
+	}
+}
