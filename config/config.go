@@ -204,17 +204,17 @@ type Raft struct {
 	// UncommittedBytes is the maximum size of uncommitted entries. Further writes are queued up to the same size, then
 	// rejected as busy. At least limits.command_bytes.
 	UncommittedBytes Bytes `key:"uncommitted_bytes" default:"64MiB" min:"64KiB" max:"16GiB"`
-	// RetainedBytes is the maximum size of the log in memory. Above three quarters of it, writes are throttled until a
-	// snapshot completes, so a higher value speeds up loading a large data set. At least uncommitted_bytes and twice
+	// RetainedBytes is the maximum size of the log in memory. Above three quarters of it, writes are throttled. From 64MiB
+	// on, applied entries leave memory; below that they stay until a snapshot covers them. At least uncommitted_bytes and twice
 	// snapshot.log_bytes. It is raised to four times limits.command_bytes if lower.
 	RetainedBytes Bytes `key:"retained_bytes" default:"1GiB" min:"1MiB" max:"256GiB"`
 }
 
 // Snapshot says when the log is replaced by a snapshot. What comes first counts.
 type Snapshot struct {
-	// LogBytes is the log size that triggers a snapshot. It grows to twice the size of the last snapshot (half that
-	// snapshot's size once half of log_entries is reached), up to half of raft.retained_bytes. From 128MiB on, the
-	// current size of the data counts too, and nodes start up to a quarter earlier so that their snapshots don't coincide.
+	// LogBytes is the log size that triggers a snapshot. It grows to twice the size of the last snapshot, up to half of
+	// raft.retained_bytes or that snapshot's size, whichever is more; for small entries, to half its size. From 128MiB on,
+	// the current size of the data counts too, and nodes start up to a quarter earlier so that their snapshots don't coincide.
 	LogBytes Bytes `key:"log_bytes" default:"128MiB" min:"64KiB" max:"64GiB"`
 	// LogEntries is the number of entries that triggers a snapshot. For a large state it grows in proportion to
 	// log_bytes. Must exceed keep_entries.
@@ -225,7 +225,7 @@ type Snapshot struct {
 	// StepBytes is roughly how much is encoded between applying entries. Lower values reduce request latency; higher ones
 	// finish the snapshot sooner.
 	StepBytes Bytes `key:"step_bytes" default:"256KiB" min:"4KiB" max:"64MiB"`
-	// OverlayBytes is how much may be written during a snapshot before the snapshot is aborted.
+	// OverlayBytes is how much memory a snapshot may hold for keys that are written meanwhile. Writes slow down to stay below it.
 	OverlayBytes Bytes `key:"overlay_bytes" default:"512MiB" min:"1MiB" max:"64GiB"`
 	// FreezeTimeout is how long a snapshot may take before it is aborted.
 	FreezeTimeout time.Duration `key:"freeze_timeout" default:"10m" min:"1s" max:"24h"`

@@ -44,6 +44,7 @@ func readChainTail(dir string, fromDisk bool, released func([]raft.Entry)) (*cha
 	var (
 		buf   []byte
 		parts [][]raft.Entry
+		reuse []raft.Entry
 		older []raft.Durable // the spans of each released segment
 		end   raft.Index     // older segments count below it
 		prev  raft.EntryID
@@ -95,7 +96,9 @@ func readChainTail(dir string, fromDisk bool, released func([]raft.Entry)) (*cha
 		default:
 			c.sealed = append(c.sealed, sealed{number: number, from: s.record.from})
 		}
-		s.borrow = released != nil && end-1 <= c.record.state.Commit
+		if released != nil && end-1 <= c.record.state.Commit {
+			s.borrow, s.reuse = true, reuse
+		}
 		part, err = s.entries(c.record.base, end, prev)
 		if err == nil && s.borrow {
 			err = checkOrder(raft.EntryID{Index: max(s.record.from-1, c.record.base.Index)}, part)
@@ -105,6 +108,7 @@ func readChainTail(dir string, fromDisk bool, released func([]raft.Entry)) (*cha
 		}
 		if s.borrow {
 			released(part)
+			reuse = part
 			d := raft.Durable{Entries: part}
 			d.Release(end-1, spanBytes)
 			older = append(older, raft.Durable{Spans: d.Spans, SpanConfigs: d.SpanConfigs})
@@ -189,7 +193,8 @@ type image struct {
 	bucket []byte    // value of the log's bucket
 	recent []element // the newest chunks (recent.go)
 	torn   error     // why the transaction after this state does not count
-	borrow bool      // entries returns data that points into buf
+	borrow bool      // entries returns data that points into buf, in the memory of reuse
+	reuse  []raft.Entry
 
 	// See stamp.go.
 	state  []byte // the record as it is stored
@@ -323,7 +328,7 @@ func (s *image) entries(base raft.EntryID, end raft.Index, before raft.EntryID) 
 		salt  = saltOf(s.number)
 	)
 	if low < end {
-		out = make([]raft.Entry, 0, min(end-low, raft.Index(len(s.buf)/entryHeader)))
+		out = slices.Grow(s.reuse[:0], int(min(end-low, raft.Index(len(s.buf)/entryHeader))))
 	}
 	// A chunk ends where the next one begins: only then is it known whether any of
 	// it is needed. What is not needed is not looked at.

@@ -46,6 +46,9 @@ const (
 	// AutoJoinLevel allows health reports between nodes, and a learner with the name of the voter that it replaces.
 	AutoJoinLevel = 6
 
+	// LongLogLevel allows a log that does not fit into memory, which older binaries load whole.
+	LongLogLevel = 6
+
 	// LuaServerLevel allows function libraries whose top-level code needs Valkey's table server or version 7.4.
 	LuaServerLevel = 6
 )

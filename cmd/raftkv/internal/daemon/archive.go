@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -49,12 +48,17 @@ func (a *archive) follow(plan backupPlan) {
 
 // observer returns node.Config.Applied for a machine that was restored from durable.Snapshot. It first buffers
 // the log before that snapshot, which is not applied again and may not have been archived before a crash.
-func (a *archive) observer(m *statemachine.Machine, durable raft.Durable) func([]raft.Entry, [16]byte) {
+func (a *archive) observer(m *statemachine.Machine, durable raft.Durable) (func([]raft.Entry, [16]byte), error) {
 	add := func(entries []raft.Entry, hash [16]byte) { a.Add(entries, hash, time.Duration(m.ClockOffset())) }
-	if i := slices.IndexFunc(durable.Entries, func(e raft.Entry) bool { return e.EntryID == durable.Snapshot.Last }); i >= 0 {
-		add(durable.Entries[:i+1], durable.Snapshot.Hash)
+	cfg := a.d.cfg.Backup
+	if !cfg.ArchiveLog {
+		return add, nil
 	}
-	return add
+	entries, err := entriesUpTo(a.d.store, durable, durable.Snapshot.Last, int(cfg.ArchiveBufferBytes))
+	if len(entries) > 0 {
+		add(entries, durable.Snapshot.Hash)
+	}
+	return add, err
 }
 
 // answer returns the answer to archiveQuestion, and nil for other questions.

@@ -96,7 +96,9 @@ func (b budget) fit(c config.Config) config.Config {
 	lower(&c.Raft.UncommittedBytes, command)
 	lower(&c.Raft.InflightBytes, max(log/4, c.Raft.AppendBytes))
 	lower(&c.Raft.WriteBytes, log/16)
-	lower(&c.Snapshot.LogBytes, log/2)
+	if !keepsLongLog(c) {
+		lower(&c.Snapshot.LogBytes, log/2)
+	}
 	lower(&c.Snapshot.OverlayBytes, log/2)
 	lower(&c.Limits.ApplyBytes, log/8)
 	lower(&c.Limits.CommandBytes, command)

@@ -189,7 +189,7 @@ func random() uint64 {
 // disk holds is unknown, and only a new process that reads it again may tell. Nothing is closed.
 func (d *daemon) fatal(err error) {
 	code, what := exit.Internal, "ending at once: "
-	if errors.Is(err, node.ErrStore) {
+	if errors.Is(err, node.ErrStore) || errors.Is(err, node.ErrLogRead) {
 		code, what = exit.Disk, "the disk failed; exiting now, the log is recovered at the next start: "
 	} else if diverged, ok := errors.AsType[*node.DivergedError](err); ok {
 		what = d.noteDiverged(diverged)

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"math"
-	"os"
 	"path/filepath"
 	"syscall"
 	"time"
@@ -28,24 +27,21 @@ import (
 
 // heapToRead is about what log and snapshot will take in memory: somewhat more than on the disk.
 func (d *daemon) heapToRead() int {
-	var n int64
-	for _, dir := range []string{LogDir, SnapshotDir} {
-		files, _ := os.ReadDir(filepath.Join(d.cfg.Node.DataDir, dir)) // openNode tells what is wrong
-		for _, f := range files {
-			if info, err := f.Info(); err == nil {
-				n += info.Size()
-			}
-		}
-	}
+	n := d.bytesIn(SnapshotDir) + min(d.bytesIn(LogDir), longLogMemory/2) // the rest of the log is streamed
 	return int(n + n/2)
 }
 
 // openNode reads what the disk holds and makes the node of it.
 func (d *daemon) openNode() error {
 	dir := d.cfg.Node.DataDir
-	// Snapshots of a large state are further apart than log_bytes: with the defaults up to four times.
+	var logLevel uint32 // the highest in the entries that stay on disk
 	store, err := raftlog.Open(filepath.Join(dir, LogDir), raftlog.Options{
-		LockTimeout: d.cfg.Disk.OpenTimeout, Spares: raftlog.SparesFor(6 * int64(d.cfg.Snapshot.LogBytes)), Logger: d.log,
+		LockTimeout: d.cfg.Disk.OpenTimeout, Logger: d.log,
+		Released: func(entries []raft.Entry) {
+			for _, e := range entries {
+				logLevel = max(logLevel, statemachine.LevelOf(e))
+			}
+		},
 	})
 	if err != nil {
 		return d.logFault(err)
@@ -75,7 +71,7 @@ func (d *daemon) openNode() error {
 	d.waits = resp.NewWaits(machine, d.id.ID())
 	stated := faulty(&nc, machine)
 	load := func(meta raft.SnapshotMeta, r io.Reader) error {
-		if err := checkLevel(raft.Durable{Snapshot: meta}, machine.MaxLevel()); err != nil {
+		if err := checkLevel(meta.Level, raft.Durable{}, machine.MaxLevel()); err != nil {
 			return exit.With(exit.Damaged, err)
 		}
 		return stated.Restore(meta, r)
@@ -89,10 +85,15 @@ func (d *daemon) openNode() error {
 	if err := d.awaitOrigin(&durable); err != nil {
 		return err
 	}
-	if err := checkLevel(durable, machine.MaxLevel()); err != nil {
+	if err := checkLevel(max(logLevel, durable.Snapshot.Level), durable, machine.MaxLevel()); err != nil {
 		return exit.With(exit.Damaged, err)
 	}
-	nc.Applied = d.backups.archive.observer(machine, durable)
+	if nc.Applied, err = d.backups.archive.observer(machine, durable); err != nil {
+		return d.logFault(err)
+	}
+	if keepsLongLog(d.cfg) {
+		nc.LongLogLevel = statemachine.LongLogLevel
+	}
 	hooks.publish()
 	nc.MaxLevel = machine.MaxLevel()
 	nc.InForce = func(level uint32) {
@@ -115,7 +116,12 @@ func (d *daemon) openNode() error {
 	} else if err != nil {
 		return err
 	}
-	d.log.Info("read", "log_from", uint64(durable.Base.Index)+1, "entries", len(durable.Entries), "snapshot", durable.Snapshot.Last.String(),
+	entries := uint64(len(durable.Entries))
+	if n := len(durable.Spans); n > 0 {
+		entries += uint64(durable.Spans[n-1].Last.Index - durable.Base.Index)
+	}
+	d.warnOfSmallDisk()
+	d.log.Info("read", "log_from", uint64(durable.Base.Index)+1, "entries", entries, "snapshot", durable.Snapshot.Last.String(),
 		"term", uint64(durable.State.Term), "fence", int(durable.Fence))
 	d.peers = peers.New(d.transport, d.others, random())
 	d.openLive(tap)
@@ -126,9 +132,8 @@ func (d *daemon) openNode() error {
 }
 
 // checkLevel refuses data that a newer binary has brought to a level that this one
-// doesn't know, before anything is changed.
-func checkLevel(durable raft.Durable, known uint32) error {
-	found := durable.Snapshot.Level
+// doesn't know, before anything is changed. found is the level of all but the entries in durable.
+func checkLevel(found uint32, durable raft.Durable, known uint32) error {
 	for _, e := range durable.Entries {
 		if e.Index <= durable.State.Commit {
 			found = max(found, statemachine.LevelOf(e))

@@ -342,6 +342,7 @@ func (d *daemon) checkSpace() {
 	disk := d.control.inForce().Disk
 	low := free < uint64(disk.LowSpaceBytes)
 	d.node.SetSpace(low, free < uint64(disk.ReserveBytes))
+	d.reportFreeSpace(free, disk)
 	if low {
 		d.leaveLead()
 	}

@@ -1,0 +1,64 @@
+//go:build linux
+
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/selftest"
+)
+
+// A follower that missed less than the data gets those entries from the leader's disk, across a
+// snapshot of the leader. After kills, all nodes replay their logs from disk.
+func TestFollowerGetsWhatItMissedFromDisk(t *testing.T) {
+	parallel(t)
+	const size = 100_000
+	c := start(t, selftest.Options{YAML: fixedLeader + patient + "snapshot: {keep_entries: 1}\n"})
+	settle(t, c)
+	lead, away := leaderAndFollower(t, c)
+	fillWith(t, lead, "data", 1000, size)
+	synced(t, c, away, "data999")
+	away.Kill()
+	for range 4 {
+		fillWith(t, lead, "data", 100, size+1)
+	}
+	do(t, lead, "RAFT", "SNAPSHOT")
+	until(t, "the leader to release its log", func() (bool, error) { return metric(t, lead, "raftkv_log_bytes") < 20<<20, nil })
+	startOne(t, c, away)
+	sameState(t, c)
+	if fetched, read := metric(t, away, "raftkv_fetches_total"), metric(t, lead, "raftkv_log_read_entries_total"); fetched > 0 || read < 200 {
+		t.Errorf("%v snapshots were fetched, and %v entries read from disk", fetched, read)
+	}
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+	startAll(t, c)
+	sameState(t, c)
+	if read, keys := metric(t, away, "raftkv_log_read_entries_total"), do(t, away, "DBSIZE"); read < 1000 || keys != "1000" {
+		t.Errorf("%s keys, and %v entries were replayed from disk", keys, read)
+	}
+}
+
+// With the default thresholds on a small volume, deleting the data ends NOSPACE, and a log of overwrites does not fill the disk.
+func TestDiskSpaceComesBack(t *testing.T) {
+	parallel(t)
+	c, _ := startOnDisks(t, 480, selftest.Options{Voters: 1, YAML: patient})
+	n, value := c.Nodes[0], strings.Repeat("v", 1<<20)
+	keys := 0
+	until(t, "the disk to be low", func() (bool, error) {
+		keys++
+		outcome, text := write(t, n, "SET", fmt.Sprint(keys), value)
+		return outcome != selftest.OK && strings.HasPrefix(text, "NOSPACE"), errors.New(text)
+	})
+	do(t, n, "FLUSHALL")
+	takesWrites(t, n)
+	for range 400 {
+		until(t, "an overwrite", func() (bool, error) {
+			outcome, text := write(t, n, "SET", "key", value)
+			return outcome == selftest.OK, errors.New(text)
+		})
+	}
+}
