@@ -6,7 +6,9 @@ import (
 )
 
 // longLog reports whether the nodes of this run release entries from memory, and how many of the newest they keep.
-func (w *world) longLog() (tail raft.Index, on bool) { return raft.Index(w.opt.Seed / 3 % 4), w.opt.Seed%3 == 0 }
+func (w *world) longLog() (tail raft.Index, on bool) {
+	return raft.Index(w.opt.Seed / 3 % 4), w.opt.Seed%3 == 0
+}
 
 // Sealed implements node.LogDriver.
 func (h *host) Sealed() raft.Index {

@@ -259,4 +259,3 @@ func (it *Item) Version() uint64 { return it.version }
 
 // Deadline returns the expiry in milliseconds of log time, or 0.
 func (it *Item) Deadline() int64 { return it.deadline }
-
