@@ -44,6 +44,20 @@ groups:
           summary: "{{ $labels.instance }} serves no linearizable reads"
           description: "http://{{ $labels.instance }}/readyz says why."
 
+      - alert: RaftkvNodeHalted
+        expr: raftkv_halted == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has halted: it cannot apply a committed entry"
+          description: "Keep its data directory. See Halted nodes in docs/operations.md."
+
+      - alert: RaftkvRequestPanics
+        expr: increase(raftkv_request_panics_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A request failed on {{ $labels.instance }} because of a bug"
+          description: "No data was changed. Please report the stack in the node's log."
+
       - alert: RaftkvNodeDown
         expr: up == 0 and on (job, instance) count_over_time(raftkv_ready[1d]) > 0
         for: 1m

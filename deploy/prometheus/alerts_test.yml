@@ -158,6 +158,23 @@ tests:
         alertname: RaftkvClientsRefused
         exp_alerts: [{exp_labels: {severity: warning, job: kv, instance: n1}, exp_annotations: {summary: "n1 refuses new clients", description: "raftkv status says why. See Client limit in docs/operations.md."}}]
 
+  - name: panics
+    interval: 1m
+    input_series:
+      - {series: 'raftkv_halted{job="kv",instance="n1"}', values: 0x5 1x20}
+      - {series: 'raftkv_halted{job="kv",instance="n2"}', values: 0x25}
+      - {series: 'raftkv_request_panics_total{job="kv",instance="n2"}', values: 0x5 1x20}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: RaftkvNodeHalted}
+      - {eval_time: 5m, alertname: RaftkvRequestPanics}
+      - eval_time: 6m
+        alertname: RaftkvNodeHalted
+        exp_alerts: [{exp_labels: {severity: critical, job: kv, instance: n1}, exp_annotations: {summary: "n1 has halted: it cannot apply a committed entry", description: "Keep its data directory. See Halted nodes in docs/operations.md."}}]
+      - eval_time: 7m
+        alertname: RaftkvRequestPanics
+        exp_alerts: [{exp_labels: {severity: warning, job: kv, instance: n2}, exp_annotations: {summary: "A request failed on n2 because of a bug", description: "No data was changed. Please report the stack in the node's log."}}]
+      - {eval_time: 24m, alertname: RaftkvRequestPanics}
+
   - name: an old backup # apart from the other series, which take a minute to evaluate over 28 hours
     interval: 4m
     input_series:

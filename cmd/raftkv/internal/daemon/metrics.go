@@ -10,6 +10,8 @@ import (
 	"github.com/raftkv/raftkv/server/resp"
 )
 
+const haltedHelp = "1 while this node is halted because it cannot apply a committed entry."
+
 // metrics makes the registry behind /metrics. Values are read when they are asked for.
 func (d *daemon) metrics() *prometheus.Registry {
 	reg := prometheus.NewRegistry()
@@ -44,6 +46,8 @@ func (d *daemon) metrics() *prometheus.Registry {
 	reg.MustRegister(d.backups)
 	gauge("is_leader", "1 while this node leads.", status(func(s node.Status) float64 { return flag(s.Role == "leader") }))
 	gauge("ready", "1 while this node can serve linearizable reads.", status(func(s node.Status) float64 { return flag(s.Ready) }))
+	gauge("halted", haltedHelp, func() float64 { return 0 }) // a halted node has a registry of its own
+	gauge("apply_stall_seconds", "How long one read or entry has kept the state machine busy; 0 up to the request timeout.", status(func(s node.Status) float64 { return s.ApplyStallSeconds }))
 	gauge("term", "Current term.", status(func(s node.Status) float64 { return float64(s.Term) }))
 	gauge("last_index", "Last index of the log.", status(func(s node.Status) float64 { return float64(s.LastIndex) }))
 	gauge("commit_index", "Highest index known to be committed.", status(func(s node.Status) float64 { return float64(s.CommitIndex) }))
@@ -112,6 +116,7 @@ func (d *daemon) metrics() *prometheus.Registry {
 	counter("fetches_total", "Snapshots fetched from another node.", m(func(m *node.Metrics) uint64 { return m.Fetches.Load() }))
 	counter("fetch_errors_total", "Snapshots that could not be fetched; each is tried again.", m(func(m *node.Metrics) uint64 { return m.FetchErrors.Load() }))
 	counter("divergences_total", "Times that another node's state was found to differ from this one's.", m(func(m *node.Metrics) uint64 { return m.Diverged.Load() }))
+	counter("request_panics_total", "Reads, scripts and transactions that failed with an internal error.", m(func(m *node.Metrics) uint64 { return m.Panics.Load() }))
 	counter("role_changes_total", "Changes of role.", m(func(m *node.Metrics) uint64 { return m.RoleChanges.Load() }))
 	counter("commands_total", "Commands of clients.", clients(func(s resp.Stats) uint64 { return s.Commands }))
 	counter("clients_accepted_total", "Client connections taken.", clients(func(s resp.Stats) uint64 { return s.Accepted }))
