@@ -44,6 +44,7 @@ type Node struct {
 	stop    chan struct{} // receives one: Run shall end
 	fatal   chan error    // receives the first fatal error
 	status  atomic.Pointer[Status]
+	refresh atomic.Bool  // see RefreshStatus
 	started atomic.Int64 // nanoseconds since the epoch of the monotonic clock below
 	epoch   time.Time
 
@@ -139,6 +140,9 @@ func (n *Node) Status() Status {
 	s.Ready = s.Ready && n.Ready()
 	return s
 }
+
+// RefreshStatus makes the next turn of the loop update Status, which is within one tick. It doesn't block.
+func (n *Node) RefreshStatus() { n.refresh.Store(true) }
 
 // publish is called by the loop, or before there is one.
 func (n *Node) publish() {

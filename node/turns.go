@@ -98,8 +98,9 @@ func (n *Node) turn() {
 	defer n.w.caught("the loop")
 	now := n.since()
 	n.turns.Turn(now)
-	if n.replica.statusOld {
+	if n.replica.statusOld || n.refresh.Load() {
 		n.replica.statusOld = false
+		n.refresh.Store(false)
 		n.publish()
 	}
 	n.loopAt.Store(int64(now))

@@ -48,7 +48,7 @@ func (d *daemon) listenClients() (net.Listener, error) {
 	clients := d.clientConfig()
 	clients.Scripts, clients.Waits, clients.Ask, clients.Connected, clients.View = d.scripts, d.waits, d.peers.Ask, d.connected, d.view
 	clients.Now = d.now
-	clients.ExportRDB = d.exportRDB
+	clients.ExportRDB, clients.RefreshStatus = d.exportRDB, d.node.RefreshStatus
 	d.clients = resp.New(clients, backend{d}, &admin{d})
 	d.peers.Answer(d.answer)
 	d.attachHTTP(c)
