@@ -1,12 +1,16 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -181,10 +185,20 @@ func (c *Client) bound(ctx context.Context) (context.Context, func()) {
 // attempt sends a request once. sent: it may have reached a server.
 func (c *Client) attempt(ctx context.Context, req []byte) (v resp.Value, sent bool, l *link, err error) {
 	if l, err = c.connect(ctx); err != nil {
+		if describesCluster(req) {
+			return c.attemptAtFull(ctx, err, req, c.cfg.AttemptTimeout)
+		}
 		return v, false, nil, err
 	}
 	v, sent, err = l.do(ctx, req, c.cfg.AttemptTimeout)
 	return v, sent, l, err
+}
+
+// describesCluster reports whether a request only asks about the cluster. A node answers it at its client limit too.
+func describesCluster(req []byte) bool {
+	return slices.ContainsFunc([]string{"STATUS", "MEMBERS", "VIEW"}, func(verb string) bool {
+		return bytes.EqualFold(req, resp.AppendRequest(nil, "RAFT", verb))
+	})
 }
 
 // connect returns the link, or makes one to the next endpoint that serves.
@@ -253,6 +267,11 @@ func (c *Client) current() *link {
 // dial connects to one endpoint and makes sure that it belongs to the cluster that
 // this client has talked to: a session of one cluster must never meet another.
 func (c *Client) dial(ctx context.Context, endpoint string) (*link, error) {
+	return c.dialAs(ctx, endpoint, false)
+}
+
+// dialAs is dial. With admin it also accepts a node at its client limit, which takes only administrative commands.
+func (c *Client) dialAs(ctx context.Context, endpoint string, admin bool) (*link, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.cfg.DialTimeout, fmt.Errorf("no answer from %s within %v", endpoint, c.cfg.DialTimeout))
 	defer cancel()
 	l, err := c.greet(ctx, endpoint)
@@ -261,8 +280,20 @@ func (c *Client) dial(ctx context.Context, endpoint string) (*link, error) {
 	}
 	v, _, err := l.do(ctx, resp.AppendRequest(nil, "RAFT", "ID"), c.cfg.DialTimeout)
 	cluster := v.Text()
+	full := err == nil && v.Kind == resp.KindError && strings.HasPrefix(cluster, maxClientsText)
+	if full && admin {
+		var status struct{ Cluster string }
+		// An older node has closed the connection by now: its refusal stays the error.
+		if s, _, err := l.do(ctx, resp.AppendRequest(nil, "RAFT", "STATUS"), c.cfg.DialTimeout); err == nil && s.Kind == resp.KindError {
+			v, cluster = s, s.Text()
+		} else if err == nil && json.Unmarshal(s.Bytes, &status) == nil {
+			v, cluster = s, status.Cluster
+		}
+	}
 	switch {
 	case err != nil:
+	case full && !admin:
+		err = &fullError{endpoint, &ReplyError{cluster}}
 	case v.Kind == resp.KindError:
 		err = fmt.Errorf("%s: %w", endpoint, &ReplyError{cluster})
 	case v.Kind != resp.KindBulk:
@@ -279,7 +310,7 @@ func (c *Client) dial(ctx context.Context, endpoint string) (*link, error) {
 		}
 		c.mu.Unlock()
 	}
-	if err == nil {
+	if err == nil && !full {
 		err = c.selectDB(ctx, l)
 	}
 	if err != nil {

@@ -107,7 +107,7 @@ func judge(e *ReplyError) verdict {
 	case "WRONGPASS", "NOAUTH", "NOPERM":
 		return denied
 	}
-	if strings.HasPrefix(e.Text, "ERR max number of clients") {
+	if strings.HasPrefix(e.Text, maxClientsText) {
 		return elsewhere
 	}
 	if strings.HasPrefix(e.Text, selectText) {
@@ -158,3 +158,14 @@ func (e *otherClusterError) Error() string {
 }
 
 func (e *otherClusterError) Unwrap() error { return ErrOtherCluster }
+
+const maxClientsText = "ERR max number of clients"
+
+// fullError means that a node is at its client limit.
+type fullError struct {
+	endpoint string
+	reply    *ReplyError
+}
+
+func (e *fullError) Error() string { return e.endpoint + ": " + e.reply.Error() }
+func (e *fullError) Unwrap() error { return e.reply }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/raftkv/raftkv/resp"
 )
@@ -315,13 +316,31 @@ func (c *Client) change(ctx context.Context, op string, dryRun bool, args ...str
 func (c *Client) attemptAt(ctx context.Context, endpoint string, req []byte) (v resp.Value, sent bool, l *link, err error) {
 	const limit = 1 << 40 // the context bounds it: a change takes as long as it takes
 	if endpoint == "" {
-		if l, err = c.connect(ctx); err != nil {
-			return v, false, nil, err
+		if l, err = c.connect(ctx); err == nil {
+			v, sent, err = l.do(ctx, req, limit)
+			return v, sent, l, err
 		}
-		v, sent, err = l.do(ctx, req, limit)
-		return v, sent, l, err
+		return c.attemptAtFull(ctx, err, req, limit)
 	}
-	own, err := c.dial(ctx, endpoint)
+	return c.attemptAsAdmin(ctx, endpoint, req, limit)
+}
+
+// attemptAtFull sends an administrative request to a node that has refused the client's connection, with refusal, because of
+// its client limit. If no node did, it returns refusal.
+func (c *Client) attemptAtFull(ctx context.Context, refusal error, req []byte, limit time.Duration) (v resp.Value, sent bool, l *link, err error) {
+	full, ok := errors.AsType[*fullError](refusal)
+	if !ok {
+		return v, false, nil, refusal
+	}
+	c.mu.Lock()
+	c.at++ // a retry starts at the next node
+	c.mu.Unlock()
+	return c.attemptAsAdmin(ctx, full.endpoint, req, limit)
+}
+
+// attemptAsAdmin sends an administrative request over a connection of its own.
+func (c *Client) attemptAsAdmin(ctx context.Context, endpoint string, req []byte, limit time.Duration) (v resp.Value, sent bool, l *link, err error) {
+	own, err := c.dialAs(ctx, endpoint, true)
 	if err != nil {
 		return v, false, nil, err
 	}
