@@ -97,8 +97,9 @@ type Client struct {
 
 	mu      sync.Mutex
 	link    *link
-	at      int    // endpoint to try next
-	cluster string // UUID of the cluster that was found first
+	at      int      // endpoint to try next
+	cluster string   // UUID of the cluster that was found first
+	served  []string // endpoints at which it has answered
 	idle    []*session
 	closed  bool
 
@@ -306,7 +307,9 @@ func (c *Client) dialAs(ctx context.Context, endpoint string, admin bool) (*link
 			c.cluster = cluster
 		}
 		if c.cluster != cluster {
-			err = &otherClusterError{endpoint, cluster, c.cluster}
+			err = &otherClusterError{endpoint, cluster, c.cluster, slices.Contains(c.served, endpoint)}
+		} else if !slices.Contains(c.served, endpoint) {
+			c.served = append(c.served, endpoint)
 		}
 		c.mu.Unlock()
 	}
@@ -449,6 +452,9 @@ func (c *Client) readWith(ctx context.Context, op string, send func(context.Cont
 		var e *ReplyError
 		if isDenied(err) {
 			return v, fmt.Errorf("%s: %w", op, err)
+		}
+		if errors.Is(err, errReplaced) {
+			return v, ended(ctx, op, ErrNotApplied, err, nil).ofRead()
 		}
 		if errors.As(err, &e) {
 			switch judge(e) {

@@ -151,7 +151,15 @@ func (e *advertisedError) Error() string {
 func (e *advertisedError) Unwrap() error { return e.err }
 
 // otherClusterError is ErrOtherCluster with its details.
-type otherClusterError struct{ endpoint, found, want string }
+type otherClusterError struct {
+	endpoint, found, want string
+	replaced              bool // the client's cluster has answered at this endpoint before
+}
+
+// errReplaced marks an otherClusterError that is not worth waiting out, once no endpoint is left that serves.
+var errReplaced = errors.New("the cluster was replaced")
+
+func (e *otherClusterError) Is(target error) bool { return target == errReplaced && e.replaced }
 
 func (e *otherClusterError) Error() string {
 	return fmt.Sprintf("%s belongs to another cluster (%s, not %s)", e.endpoint, e.found, e.want)

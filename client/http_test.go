@@ -439,7 +439,7 @@ func TestWatchEndsWhenTheClusterIsReplaced(t *testing.T) {
 	var mu sync.Mutex
 	var conns []net.Conn
 	replaced := false
-	c := dial(t, client.Config{Endpoints: []string{oldAddr}, Timeout: 2 * time.Second, Dial: func(_ context.Context, addr string) (net.Conn, error) {
+	c := dial(t, client.Config{Endpoints: []string{oldAddr}, Timeout: time.Hour, Dial: func(_ context.Context, addr string) (net.Conn, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		if replaced && addr != oldAddr {

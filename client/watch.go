@@ -68,7 +68,7 @@ const watchSilence = 45 * time.Second
 // error, which comes with an empty change, nothing follows: that of the context, ErrClosed,
 // *CompactedError, or a *ReplyError of a node that refuses it. Each node keeps changes of
 // its own, fewer after a restart: *CompactedError comes once no node has them, of those that can be reached within Config.Timeout.
-// After a restore the watch ends with *CompactedError, or with ErrOtherCluster once the old cluster has been unreachable that long.
+// After a restore the watch ends with *CompactedError, or with ErrOtherCluster.
 //
 // To follow a set of keys, Scan it first, then watch from the index behind the one of the
 // scan, or begin to watch, scan, and take what comes twice as one.
@@ -160,7 +160,7 @@ func (w *watcher) elsewhere(ctx context.Context, not string, farthest *Compacted
 		lookup, cancel := context.WithTimeout(ctx, w.c.cfg.Timeout)
 		nodes, err := w.c.httpNodes(lookup)
 		cancel()
-		open := err != nil
+		open := err != nil && !errors.Is(err, errReplaced)
 		for _, node := range nodes {
 			if gone[node] {
 				continue
