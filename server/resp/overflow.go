@@ -105,7 +105,7 @@ func (c *conn) allowedInOverflow(cmd *row, name []byte) bool {
 func (s *Server) noteRefusal(open int) {
 	s.stats.refused.Add(1)
 	now := time.Now()
-	r := &lastRefusal{now, fmt.Sprintf("new clients are refused at %d connections: raise redis.clients and the limit of open files, or find a leak with CLIENT LIST", open)}
+	r := &lastRefusal{now, fmt.Sprintf("new clients are refused at %d connections: raise redis.clients (and ulimit -n), or find a leak with CLIENT LIST", open)}
 	if open < int(s.most.Load()) {
 		r.text = fmt.Sprintf("new clients are refused at %d connections because memory is short: see docs/memory.md", open)
 	}
