@@ -86,7 +86,7 @@ func TestProbesWorkWithMutualTLS(t *testing.T) {
 	}
 }
 
-// The steps of "A lost volume" in docs/kubernetes.md, for the node that bootstrapped the cluster.
+// Replacing a node by hand, without cluster.auto_join: here the node that bootstrapped the cluster.
 func TestLearnerDoesNotCountAsAVoter(t *testing.T) {
 	bothTiers(t)
 	c := start(t, selftest.Options{})

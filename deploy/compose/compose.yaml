@@ -12,6 +12,7 @@ x-node: &node
   restart: on-failure
   stop_grace_period: 30s
   read_only: true
+  tmpfs: ["/tmp:mode=1777"]
   cap_drop: [ALL]
   healthcheck:
     test: [CMD, raftkv, status, --endpoints, "127.0.0.1:6479"]

@@ -1,6 +1,6 @@
 # Three nodes in Kubernetes, each with a disk of its own: kubectl apply -f raftkv.yaml. Clients connect to raftkv:6479.
-# Set image to where you have pushed that of deploy/package/build. Before others share the network, set a password and
-# certificates from a Secret. See docs/kubernetes.md for upgrades and lost volumes.
+# Set image to where you have pushed that of deploy/package/build. Before others share the network, set a password together
+# with tls.peer, from Secrets. The chart in deploy/helm does that for you. See docs/kubernetes.md.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: raftkv}
@@ -10,11 +10,15 @@ data:
       name: raftkv-0               # RAFTKV_NODE_NAME below wins
       data_dir: /var/lib/raftkv/data
     cluster:
+      auto_join: true              # a pod that lost its volume replaces its old self
       voters:
         - {name: raftkv-0, peer: "raftkv-0.raftkv-nodes:6480", client: "raftkv-0.raftkv-nodes:6479", http: "raftkv-0.raftkv-nodes:6481"}
         - {name: raftkv-1, peer: "raftkv-1.raftkv-nodes:6480", client: "raftkv-1.raftkv-nodes:6479", http: "raftkv-1.raftkv-nodes:6481"}
         - {name: raftkv-2, peer: "raftkv-2.raftkv-nodes:6480", client: "raftkv-2.raftkv-nodes:6479", http: "raftkv-2.raftkv-nodes:6481"}
-    redis: {listen: "0.0.0.0:6479"}
+    redis:
+      listen: "0.0.0.0:6479"
+      # The nodes report a Redis Cluster. To present plain Redis servers, which suits clients with one address, uncomment:
+      # standalone: true
     peer: {listen: "0.0.0.0:6480"}
     http: {listen: "0.0.0.0:6481"}
 ---
@@ -82,13 +86,15 @@ spec:
           ports: [{containerPort: 6479}, {containerPort: 6480}, {containerPort: 6481}, {containerPort: 6482}]
           readinessProbe: {httpGet: {path: "/readyz?voter", port: 6482}, periodSeconds: 5}
           livenessProbe: {httpGet: {path: /livez, port: 6482}, periodSeconds: 10, failureThreshold: 6}
-          resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {memory: 2Gi}}
+          resources: {requests: {cpu: 500m, memory: 2Gi}, limits: {memory: 2Gi}} # the node plans with its limit
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: data, mountPath: /var/lib/raftkv}
             - {name: config, mountPath: /etc/raftkv}
+            - {name: tmp, mountPath: /tmp}
       volumes:
         - {name: config, configMap: {name: raftkv}}
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}

@@ -112,9 +112,9 @@ func TestImageServes(t *testing.T) {
 func TestComposeServes(t *testing.T) {
 	var compose struct {
 		Services map[string]struct {
-			Image, Hostname         string
-			Command, Volumes, Ports []string
-			Environment             map[string]string
+			Image, Hostname                string
+			Command, Volumes, Ports, Tmpfs []string
+			Environment                    map[string]string
 		}
 	}
 	read(t, "../compose/compose.yaml", func(d *yaml.Decoder) error { return d.Decode(&compose) })
@@ -127,6 +127,9 @@ func TestComposeServes(t *testing.T) {
 	for name, s := range compose.Services {
 		if s.Image != "raftkv:latest" || !slices.Contains(s.Volumes, "./cluster.yaml:"+at+":ro") || !slices.Contains(s.Volumes, name+":/var/lib/raftkv") {
 			t.Errorf("%s: %+v", name, s)
+		}
+		if !slices.Contains(s.Tmpfs, "/tmp:mode=1777") {
+			t.Errorf("%s has no writable /tmp", name)
 		}
 		if want := []string{s.Environment["RAFTKV_REDIS_ADVERTISE"] + ":6479", s.Environment["RAFTKV_HTTP_ADVERTISE"] + ":6481"}; !slices.Equal(s.Ports, want) {
 			t.Errorf("%s publishes %v, but advertises %v", name, s.Ports, s.Environment)
