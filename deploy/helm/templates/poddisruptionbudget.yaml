@@ -1,0 +1,12 @@
+{{- if .Values.podDisruptionBudget.enabled }}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "raftkv.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "raftkv.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "raftkv.selector" . | nindent 6 }}
+{{- end }}
