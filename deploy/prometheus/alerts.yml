@@ -165,3 +165,10 @@ groups:
         annotations:
           summary: "The log archive of {{ $labels.job }} has a gap"
           description: "raftkv backup show lists what is covered."
+
+      - alert: RaftkvLogUnreadable
+        expr: increase(raftkv_log_read_errors_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not read its log"
+          description: "Its log names the cause. Check its disk."

@@ -185,3 +185,13 @@ tests:
       - eval_time: 28h10m
         alertname: RaftkvBackupOld
         exp_alerts: [{exp_labels: {severity: warning, job: kv}, exp_annotations: {summary: "kv has no backup of the last 26 hours", description: "raftkv status says why."}}]
+
+  - name: a failed read of the log
+    interval: 1m
+    input_series:
+      - {series: 'raftkv_log_read_errors_total{job="kv",instance="n1"}', values: 0x5 1x5}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: RaftkvLogUnreadable}
+      - eval_time: 7m
+        alertname: RaftkvLogUnreadable
+        exp_alerts: [{exp_labels: {severity: warning, job: kv, instance: n1}, exp_annotations: {summary: "n1 could not read its log", description: "Its log names the cause. Check its disk."}}]
