@@ -39,6 +39,7 @@ type system struct {
 	NoLinGet bool              `json:"no_lin_get"` // has no linearizable read
 
 	ReadMetric string `json:"read_metric"` // counter at /metrics that grows with every quorum read
+	BudgetEnv  string `json:"budget_env"`  // variable that sets the memory budget, in a system with raftkv's metrics
 	Forwards   bool   `json:"forwards"`    // followers serve writes and linearizable reads
 	Scripts    bool   `json:"scripts"`     // has EVAL
 }

@@ -25,7 +25,7 @@ var (
 	dataDir  = flag.String("data", "", "scratch directory for data (default: a temp directory)")
 	names    = flag.String("system", "raftkv,etcd,hraft-bolt,hraft-bolt-tuned,hraft-wal,dragonboat,redis-single", "systems, comma-separated")
 	extra    = flag.String("systems", "", "a further systems.json whose entries are added to the built-in ones")
-	tests    = flag.String("tests", "write,pipe,read,stale,mixed,large", "write,pipe,read,stale,mixed,large,append,collections,script,follower,sustained,failover,failover-fast,freeze,freeze-fast,restart,fsync")
+	tests    = flag.String("tests", "write,pipe,read,stale,mixed,large", "write,pipe,read,stale,mixed,large,append,collections,script,follower,sustained,full,failover,failover-fast,freeze,freeze-fast,restart,fsync")
 	clients  = flag.String("clients", "1,64,256,1024", "client counts")
 	dur      = flag.Duration("d", 1200*time.Millisecond, "measured time of one run")
 	warm     = flag.Duration("warm", 300*time.Millisecond, "warm-up of one run")
@@ -33,6 +33,7 @@ var (
 	keys     = flag.Int("keys", 100000, "key space")
 	value    = flag.Int("value", 256, "value bytes")
 	rkeys    = flag.Int("restart-keys", 1000000, "keys of the restart test")
+	budget   = flag.Int("budget", 1024, "MiB of memory for each node in the test full")
 	failN    = flag.Int("failovers", 5, "leader kills or freezes")
 	jsonOut  = flag.String("json", "", "append one JSON line per run to this file")
 	keep     = flag.Bool("keep", false, "keep the scratch directory")
@@ -183,6 +184,9 @@ func main() {
 				fmt.Fprintln(os.Stderr, l)
 				failovers = append(failovers, l)
 				c.stop()
+			}
+			if has("full") && s.BudgetEnv != "" {
+				full(s, rep)
 			}
 			if has("restart") {
 				l := restart(s)
