@@ -9,7 +9,7 @@ import (
 )
 
 // From Config.LongLogLevel on, applied entries leave memory once the store can read them back. The log may
-// then grow as large as the data before a snapshot replaces it. See docs/decisions/0020-log-on-disk.md.
+// then grow as large as the data before a snapshot replaces it. See docs/decisions/0025-log-on-disk.md.
 
 // LogReader is a Store that can read committed entries back. Other goroutines than the writer's call it.
 type LogReader interface {
