@@ -153,6 +153,7 @@ func joinsAreSafe(w *world) *rule {
 	heard := map[pair]time.Duration{}
 	needs := map[raft.NodeID]raft.Index{} // by learner: what was committed when it was added
 	latest := map[raft.NodeID]raft.Configuration{}
+	r.started = func(h *host) { delete(latest, h.id) } // a crash may have cost it a configuration
 	r.handled = func(h *host, m *raft.Message) { heard[pair{h.id, m.From}] = w.now }
 	r.step = func(h *host) {
 		v := &h.view
