@@ -103,6 +103,9 @@ func learnerProgress(rows []client.NodeStatus, name string) learnerState {
 	}
 	m := leader.Members[i]
 	switch {
+	case slices.ContainsFunc(leader.Members[i+1:], func(o client.Member) bool { return o.Name == name }):
+		return learnerState{heard: slices.ContainsFunc(leader.Joining, func(j client.JoinStatus) bool { return j.Name == name && !j.Blocked }),
+			text: "it is replacing the previous member of this name automatically; see raftkv status"}
 	case !m.Learner:
 		return learnerState{heard: true, voter: true}
 	case !m.Active:

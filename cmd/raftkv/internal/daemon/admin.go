@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/raftkv/raftkv/internal/identity"
+	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/server/resp"
 )
@@ -121,17 +122,28 @@ func (a *admin) Snapshot(ctx context.Context) (string, error) {
 
 // find looks a member up by its name or id.
 func (a *admin) find(name string) (raft.Member, error) {
+	return findMember(a.d.node.Status().Members, name)
+}
+
+func findMember(members []node.MemberStatus, name string) (raft.Member, error) {
 	var names []string
-	for _, m := range a.d.node.Status().Members {
-		if m.Name != name && m.ID != name {
-			names = append(names, m.Name)
-			continue
+	var found []node.MemberStatus
+	for _, m := range members {
+		names = append(names, m.Name)
+		if m.Name == name || m.ID == name {
+			found = append(found, m)
 		}
-		var id uint64
-		if _, err := fmt.Sscanf(m.ID, "%x", &id); err != nil {
-			return raft.Member{}, fmt.Errorf("id %q of %s: %w", m.ID, name, err)
-		}
-		return raft.Member{ID: raft.NodeID(id), Name: m.Name, Peer: m.Peer, Client: m.Client, HTTP: m.HTTP, Learner: m.Learner}, nil
 	}
-	return raft.Member{}, errors.New("no member " + name + "; the members are " + fmt.Sprint(names))
+	if len(found) == 0 {
+		return raft.Member{}, errors.New("no member " + name + "; the members are " + fmt.Sprint(names))
+	}
+	if len(found) > 1 {
+		return raft.Member{}, fmt.Errorf("%s is being replaced, and two members have that name; give the ID instead: raftkv member list shows %s and %s", name, found[0].ID, found[1].ID)
+	}
+	m := found[0]
+	var id uint64
+	if _, err := fmt.Sscanf(m.ID, "%x", &id); err != nil {
+		return raft.Member{}, fmt.Errorf("id %q of %s: %w", m.ID, name, err)
+	}
+	return raft.Member{ID: raft.NodeID(id), Name: m.Name, Peer: m.Peer, Client: m.Client, HTTP: m.HTTP, Learner: m.Learner}, nil
 }
