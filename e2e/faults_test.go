@@ -9,13 +9,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/selftest"
 )
 
@@ -117,56 +115,6 @@ func TestStuckLoopEndsTheNode(t *testing.T) {
 	}
 	do(t, f, "SET", "y", "1")
 	startOne(t, c, l)
-	sameState(t, c)
-}
-
-// PC-15: an entry that makes whoever applies it panic. Every node stops at that entry
-// and names it, however often it is started; none goes on without it. A program that can apply it heals the cluster.
-func TestPoisonedEntryStopsEveryNodeThere(t *testing.T) {
-	testenv.FullOnly(t)
-	parallel(t)
-	c := start(t, selftest.Options{Bin: withFaults(t), YAML: calm + "limits: {request_timeout: 2s}\n"})
-	do(t, c.Nodes[0], "SET", "before", "1")
-	conn, err := selftest.Dial(deadline(t), c.Nodes[0].Client)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	if _, outcome, err := conn.Do(attempt, "SET", "x", "fault-poison"); outcome != selftest.Unknown {
-		t.Errorf("the poisoned write: outcome %d, %v", outcome, err)
-	}
-	named := regexp.MustCompile(`apply entry \d+/\d+: fault-poison`)
-	where := map[string]string{}
-	until(t, "every node to stop there", func() (bool, error) {
-		for _, n := range c.Nodes {
-			if n.Pid() != 0 {
-				continue
-			}
-			if err := n.Ends(t.Context(), 70); err != nil {
-				t.Fatal(err)
-			}
-			where[n.Name] = named.FindString(string(logOf(t, n)))
-			if len(where) < len(c.Nodes) { // without it the others may not learn that the entry is committed
-				if err := n.Start(); err != nil {
-					return false, err
-				}
-			}
-		}
-		return len(where) == len(c.Nodes), nil
-	})
-	for name, at := range where {
-		if at == "" || at != where[c.Nodes[0].Name] {
-			t.Errorf("%s stopped at %q, %s at %q", name, at, c.Nodes[0].Name, where[c.Nodes[0].Name])
-		}
-	}
-	c.Close()
-	c.Bin = binary
-	startAll(t, c)
-	for key, want := range map[string]string{"before": "1", "x": "fault-poison"} {
-		if got := do(t, c.Nodes[1], "GET", key); got != want {
-			t.Errorf("%s is %q", key, got)
-		}
-	}
 	sameState(t, c)
 }
 

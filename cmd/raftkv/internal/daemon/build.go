@@ -77,6 +77,8 @@ type daemon struct {
 	diskLost bool
 	// refetching: the own state was wrong. Only the start and then watch use it.
 	refetching bool
+	// failedEntry is the entry that panicked before this start, or 0. It is constant once the node runs.
+	failedEntry raft.Index
 	// committed is the newest committed configuration; never nil.
 	committed atomic.Pointer[raft.Configuration]
 	warnings  atomic.Pointer[[]string] // of certificates, for whoever asks for the status
@@ -161,7 +163,17 @@ func Run(ctx context.Context, version string, cfg config.Config, log *slog.Logge
 		return unlessStopped(ctx, err)
 	}
 	d.serve("let nodes join", func() error { d.joiner.run(background); return nil })
-	return d.run(ctx, background, end, clients)
+	d.serve("retry the failed entry", func() error { d.clearFailedEntry(background); return nil })
+	err = d.run(ctx, background, end, clients)
+	failed := d.failsAgain(err)
+	if failed == nil || background.Err() != nil { // stop has closed everything
+		return err
+	}
+	h, err := d.halt(failed, end, clients)
+	if err != nil {
+		return err
+	}
+	return h.serve(ctx)
 }
 
 // unlessStopped is err, or nil where somebody asked to stop before there was a node.
@@ -188,13 +200,20 @@ func random() uint64 {
 
 // fatal is called when the node must not go on. When the store failed, what the
 // disk holds is unknown, and only a new process that reads it again may tell. Nothing is closed.
+// It returns only if the node must halt.
 func (d *daemon) fatal(err error) {
+	if d.failsAgain(err) != nil {
+		return
+	}
 	code, what := exit.Internal, "ending at once: "
 	if errors.Is(err, node.ErrStore) || errors.Is(err, node.ErrLogRead) {
 		code, what = exit.Disk, "the disk failed; exiting now, the log is recovered at the next start: "
 	} else if diverged, ok := errors.AsType[*node.DivergedError](err); ok {
 		what = d.noteDiverged(diverged)
 	} else {
+		if failed, ok := errors.AsType[*node.ApplyError](err); ok {
+			what = d.recordFailedEntry(failed.Entry)
+		}
 		d.writeTrace(err.Error())
 	}
 	d.endAtOnce(code, what+err.Error(), "meaning", code.String())

@@ -54,6 +54,7 @@ func (d *daemon) openNode() error {
 	if durable.Refetch, err = d.divergedAt(); err != nil {
 		return err
 	}
+	d.readFailedEntry(&durable)
 	machine := statemachine.New(statemachine.DefaultLimits())
 	machine.LimitView(int64(d.cfg.Snapshot.OverlayBytes))
 	machine.OnUsers(d.access.Replace)

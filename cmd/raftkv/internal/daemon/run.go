@@ -166,6 +166,8 @@ func (d *daemon) ready() error {
 	case s.Refetch:
 		return fmt.Errorf("no usable snapshot here reaches the log, which begins at entry %d: waiting for one of another node; "+
 			"if there is no other node, restore this one from a backup", s.LogFirstIndex)
+	case s.ApplyStallSeconds > 0:
+		return errors.New(s.NotReady)
 	case s.Leader == "":
 		return errors.New("no leader at present")
 	}
