@@ -41,6 +41,9 @@ var collectionMutants = []mutant{
 	{"members with one score are in any order", "a sorted set is in order of score, then name", "statemachine/internal/collection/score.go", []edit{
 		{"a.Score == b.Score && a.Name < b.Name", "a.Score == b.Score && a.Name > b.Name"},
 	}, []string{replicas}},
+	{"ACKED ignores other groups", "an entry stays until every group has acknowledged it", "statemachine/streamrefs.go", []edit{
+		{" || s.PendingElsewhere(id, d.group.Number)", ""},
+	}, []string{"statemachine TestEventsOfRedis8Commands"}},
 	{"a group gets an entry twice", "an entry goes to one consumer of a group", "statemachine/groups.go", []edit{
 		{"		g.Last = id\n", ""},
 	}, []string{replicas}},
