@@ -120,6 +120,8 @@ type loader struct {
 
 	set, expired atomic.Int64 // lines that are done
 
+	staging sync.Mutex // held while a collection above aloneBytes is written
+
 	mu   sync.Mutex
 	busy map[string]chan struct{} // keys that are being set; closed when they are
 }

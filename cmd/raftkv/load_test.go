@@ -67,6 +67,7 @@ func TestLoadOfFilesAsPeopleSaveThem(t *testing.T) {
 		{"no base64", strings.Replace(two, `"value":"2"`, `"value_base64":"2"`, 1), ":2: value_base64: illegal base64"},
 		{"a list", "[" + strings.TrimSpace(two) + "]", ":1: [{"},
 		{"two on a line", strings.Replace(two, "\n", " ", 1), ":1: something follows the object"},
+		{"CR alone", strings.Replace(two, "\n", "\r", 1), ":1: the lines end in CR alone"},
 		{"no JSON", two + "{c = 3}\n", ":3: not JSON, want"},
 		{"no object", two + "c = 3\n", ":3: c = 3 is not an object"},
 		{"a deletion", two + `{"key":"a","event":"deleted"}`, `:3: event "deleted" sets no key`},

@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raftkv/raftkv/client"
@@ -14,6 +16,9 @@ import (
 // storeBytes is the most JSON that is sent as one request.
 const storeBytes = 256 << 10
 
+// aloneBytes is the size above which collections are staged one at a time, because the memory check counts one staged copy.
+const aloneBytes = 1 << 20
+
 // store writes the collection of one line: in one request if that can hold it, else in several steps.
 func (l *loader) store(ctx context.Context, c *client.Client, it loadItem) error {
 	d := jsonvalue.Document(*it.document)
@@ -22,7 +27,10 @@ func (l *loader) store(ctx context.Context, c *client.Client, it loadItem) error
 		r, err := d.Record([]byte(it.key), time.Now().UnixMilli())
 		switch {
 		case err == nil && (!small || pendingButDeleted(r)):
-			r.DB = it.db.number
+			if r.DB = it.db.number; r.Size() > aloneBytes {
+				l.staging.Lock()
+				defer l.staging.Unlock()
+			}
 			return writeRecord(ctx, l.clients.config, r)
 		case !small:
 			return err
@@ -34,10 +42,15 @@ func (l *loader) store(ctx context.Context, c *client.Client, it loadItem) error
 func writeRecord(ctx context.Context, cfg client.Config, r *rdb.Record) error {
 	cluster := bulk.NewCluster(ctx, cfg)
 	defer cluster.Close()
-	if err := bulk.RemoveLeftovers(cluster, bulk.Key{DB: r.DB, Name: string(r.Key)}); err != nil {
+	src := func(yield func(*rdb.Record) error) error { return yield(r) }
+	plan, err := bulk.Check(cluster, src, bulk.Options{MayEvict: true})
+	if err != nil {
 		return err
 	}
-	_, err := writeRecords(ctx, cluster, func(yield func(*rdb.Record) error) error { return yield(r) }, false)
+	if plan.Problems != nil {
+		return fmt.Errorf("the cluster cannot hold %s", strings.Join(plan.Problems, "; "))
+	}
+	_, err = writeRecords(ctx, cluster, plan.Writes(src), false)
 	return err
 }
 

@@ -112,6 +112,8 @@ func notJSON(line []byte) error {
 	switch text := err.Error(); {
 	case strings.Contains(text, "unexpected end"):
 		return errors.New("the line ends in the middle: the file is truncated")
+	case strings.Contains(text, "after top-level value") && bytes.Contains(line, []byte("}\r{")):
+		return errors.New(`the lines end in CR alone: tr '\r' '\n' < FILE | raftkv load`)
 	case strings.Contains(text, "after top-level value"):
 		return errors.New("something follows the object: each needs a line of its own")
 	}

@@ -235,3 +235,27 @@ func TestMigrationWithTLSAndPassword(t *testing.T) {
 	raftkv(t, 0, "as a replica", append(args, "rediss://mover:p%40ss@"+addr)...)
 	requireEqual(t, redis)
 }
+
+// Whatever Redis 8 and Valkey 9 replicate for these commands is replayed, so that no key needs a new copy.
+func TestNewCommandsAreReplayed(t *testing.T) {
+	templates := strings.Split(`HINCRBYFLOAT h# f 0.1,HSETEX h# EX 90000 FIELDS 2 n N V V,HSETEX h# FNX FIELDS 1 g V,HSETEX h# FXX KEEPTTL FIELDS 1 n N,`+
+		`HGETEX h# EX 80000 FIELDS 2 n f,HGETEX h# PERSIST FIELDS 1 n,HGETDEL h# FIELDS 1 g,MSETEX 2 s# 1 s# V EX 90000,MSETEX 1 s# 1 NX KEEPTTL,`+
+		`SET s# 1,SET s# V IFEQ 1,SET s# 1 IFNE 1,DELEX s# IFEQ 1,DELEX s#,DELIFEQ s# 1,BITOP DIFF b# s# s#,BITOP ONE b# s# s# s#,`+
+		`XADD x# N a V,XADD x# N a V,XADD x# DELREF MAXLEN 3 N a V,XADD x# ACKED MAXLEN ~ 2 N a V,XTRIM x# MAXLEN 2 ACKED,XGROUP CREATE x# g 0 MKSTREAM,`+
+		`XREADGROUP GROUP g c COUNT 2 STREAMS x# >,XDELEX x# DELREF IDS 3 N N N,XACKDEL x# g ACKED IDS 3 N N N,DEL x#`, ",")
+	for _, version := range []string{"redis-8.8", "valkey-9"} {
+		t.Run(version, func(t *testing.T) {
+			node, redis, rng := emptyCluster(t), startRedis(t, version, t.TempDir()), rand.New(rand.NewPCG(18, 0))
+			testenv.Eventually(t, "the cluster version with these commands", func() bool { return node.Do("DELEX", "k").Text() == "0" })
+			m := startMigration(t, redis).await("verified and in sync")
+			for range 2000 {
+				redis.Do(expand(rng, templates[rng.IntN(len(templates))])...)
+			}
+			m.finish()
+			if !strings.Contains(m.output(), " 0 keys copied again") {
+				t.Error("a command was not replayed")
+			}
+			requireEqual(t, redis)
+		})
+	}
+}

@@ -154,7 +154,12 @@ func TestCollectionThatDoesNotFitTwice(t *testing.T) {
 	node.must("DEL", "small")
 	raftkv(t, 0, "loaded 2 keys", "load", file) // as when an interrupted load is repeated
 
+	lines := filepath.Join(t.TempDir(), "keys.jsonl")
+	raftkv(t, 0, "", "dump", lines)
+	raftkv(t, 0, "loaded 2 keys", "load", lines)
+
 	node.must("HSET", "big", "f7", "changed")
+	raftkv(t, 1, `a second copy of key "big"`, "load", lines)
 	raftkv(t, 1, `a second copy of key "big"`, "load", file, "--dry-run")
 	raftkv(t, 1, `a second copy of key "big"`, "load", file)
 	node.requireNoStaging()

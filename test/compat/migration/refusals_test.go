@@ -73,11 +73,13 @@ func TestDeletionsOfClientsDelayTheSwitch(t *testing.T) {
 		redis.must("EVAL", "for i = 0, 3000 do redis.call('HSET', 'hash', i, i) end", "0")
 		m := startMigration(t, redis).await("verified and in sync")
 		deleter, i := dial(t, redis.addr), 0
-		stop := keepDoing(t, func() {
+		step := func() {
 			deleter.Do(strings.Fields(fmt.Sprintf(command, i))...)
 			deleter.Do("WAIT", "9", "20") // paces the deletions
 			i++
-		})
+		}
+		step() // the source is not quiet when Enter comes
+		stop := keepDoing(t, step)
 		fmt.Fprintln(m.stdin)
 		m.await("still receives writes")
 		stop()

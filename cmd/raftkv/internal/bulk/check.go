@@ -85,6 +85,7 @@ type Options struct {
 	Flushed         bool // all keys and functions are deleted first
 	Missing         bool // as Writer.Missing
 	InPlace         bool // as Writer.InPlace
+	MayEvict        bool // a cluster with an eviction policy needs no free memory
 	SkipUnsupported bool // keys whose values the cluster cannot hold are left out
 }
 
@@ -232,7 +233,7 @@ func (k *checker) addKey(s summary) (err error) {
 			k.reclaimable += s.footprint - s.growthOver(usage)
 		}
 	default:
-		err = RemoveLeftovers(k.c, s.Key)
+		err = removeLeftovers(k.c, s.Key)
 	}
 	if err == nil && k.opts.Missing {
 		err = k.forecast.add(s)

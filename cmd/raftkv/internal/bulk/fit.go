@@ -144,7 +144,7 @@ func (k *checker) askMemory(src rdb.Source) error {
 		free = min(max(limit-info.Int("used_memory")+k.reclaimable, 0), limit)
 	}
 	switch {
-	case limit == 0 || k.Memory <= free:
+	case limit == 0 || k.Memory <= free || k.opts.MayEvict && info["maxmemory_policy"] != "noeviction":
 		return nil
 	case k.opts.Flushed:
 		f.peak = k.Memory
@@ -185,7 +185,7 @@ func (k *checker) askReplacements(src rdb.Source, free int64) error {
 			return err
 		}
 		if same.differs {
-			k.problem("a second copy of key %.60q (about %s) while it is replaced, with %s available below maxmemory; delete it first, or keep it with --missing",
+			k.problem("a second copy of key %.60q (about %s) while it is replaced, with %s available below maxmemory; delete it first, or leave it out as --missing does",
 				old.Name, mebibytes(old.footprint), mebibytes(free-old.peak+old.footprint))
 		} else {
 			k.leave(number)

@@ -1,6 +1,9 @@
 package bulk
 
 import (
+	"fmt"
+	"strings"
+
 	"github.com/raftkv/raftkv/internal/rdb"
 	"github.com/raftkv/raftkv/statemachine"
 )
@@ -13,9 +16,20 @@ type Key struct {
 
 // Selection chooses keys by database and name. The zero value chooses all keys and the function libraries.
 type Selection struct {
-	OneDB bool   `json:"one_db,omitempty"` // only keys of DB
-	DB    int    `json:"db,omitempty"`
-	Match string `json:"match,omitempty"` // a glob
+	OneDB bool // only keys of DB
+	DB    int
+	Match string // a glob
+}
+
+// String returns the flags that make the selection, in ASCII.
+func (s Selection) String() (flags string) {
+	if s.OneDB {
+		flags = fmt.Sprintf("--db %d ", s.DB)
+	}
+	if s.Match != "" {
+		flags += fmt.Sprintf("--match %+q", s.Match)
+	}
+	return strings.TrimSpace(flags)
 }
 
 // All reports whether nothing is left out.

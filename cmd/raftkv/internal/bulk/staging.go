@@ -60,9 +60,9 @@ func leftovers(c *Cluster, k Key) (names []string, usage int64, err error) {
 	return names, usage, nil
 }
 
-// RemoveLeftovers deletes what killed writers have staged for a key. A writer that is still
+// removeLeftovers deletes what killed writers have staged for a key. A writer that is still
 // staging that key notices the loss and fails.
-func RemoveLeftovers(c *Cluster, k Key) error {
+func removeLeftovers(c *Cluster, k Key) error {
 	names, _, err := leftovers(c, k)
 	if len(names) > 0 {
 		_, err = single(c.Run(k.DB, new(Pipeline).Add(append([]string{"DEL"}, names...)...)))

@@ -16,11 +16,11 @@ const CheckpointKey = "raftkv:migrate"
 
 // checkpoint is the value of CheckpointKey.
 type checkpoint struct {
-	Session   string         `json:"session"` // of the only run that may write
-	Copied    bool           `json:"copied"`  // the initial copy is complete
-	Selection bulk.Selection `json:"selection,omitzero"`
-	Layout    string         `json:"layout,omitempty"` // of a Redis Cluster's slots
-	Shards    []position     `json:"shards"`
+	Session   string     `json:"session"`             // of the only run that may write
+	Copied    bool       `json:"copied"`              // the initial copy is complete
+	Selection string     `json:"selection,omitempty"` // as bulk.Selection.String gives it
+	Layout    string     `json:"layout,omitempty"`    // of a Redis Cluster's slots
+	Shards    []position `json:"shards"`
 }
 
 // position is how far one server of the source has been followed.
@@ -65,8 +65,8 @@ func (m *migration) takeOver() error {
 			return nil
 		case len(v.Array) != 2 || m.at.parse(v.Array[0].Bytes) != nil:
 			return fmt.Errorf("key %s is not a migration checkpoint; delete it first", CheckpointKey)
-		case !m.Replace && m.at.Selection != m.Selection:
-			return cannotContinue("it was made with other values of --db and --match")
+		case !m.Replace && m.at.Selection != m.Selection.String():
+			return cannotContinue("it was made with other values of --db and --match (" + cmp.Or(m.at.Selection, "none") + ")")
 		case m.at.Session == m.writer.Session():
 			m.writer.Trailer = m.saveCheckpoint
 			return nil
@@ -166,7 +166,7 @@ func (m *migration) bindPositions() {
 // startOver deletes the selected keys and marks the cluster as holding an incomplete copy.
 func (m *migration) startOver() error {
 	fresh := m.at.Session == ""
-	m.at = checkpoint{Session: m.writer.Session(), Selection: m.Selection, Layout: m.layout(), Shards: make([]position, len(m.shards))}
+	m.at = checkpoint{Session: m.writer.Session(), Selection: m.Selection.String(), Layout: m.layout(), Shards: make([]position, len(m.shards))}
 	m.bindPositions()
 	if fresh {
 		// Checking the source took time, in which others may have written.

@@ -24,8 +24,6 @@ func (m *migration) replay(sh *shard, args [][]byte) (err error) {
 		m.replayFunction(sh, args)
 	case "flushall", "flushdb", "swapdb":
 		m.replayFlush(sh, name, args)
-	case "restore-asking":
-		err = slotsMove("%s imports keys", sh.source.server.Addr)
 	default:
 		err = m.replayWrite(sh, name, args)
 	}
@@ -77,6 +75,9 @@ func (m *migration) replayFlush(sh *shard, name string, args [][]byte) {
 }
 
 func (m *migration) replayWrite(sh *shard, name string, args [][]byte) error {
+	if name == "restore-asking" && m.sharded() {
+		return slotsMove("%s imports keys", sh.source.server.Addr)
+	}
 	db, script := sh.at.DB, strings.HasPrefix(name, "eval")
 	if !m.Selection.HasDB(db) && name != "move" && name != "copy" && !script {
 		return nil
