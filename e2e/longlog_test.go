@@ -5,6 +5,7 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -34,6 +35,10 @@ func TestFollowerGetsWhatItMissedFromDisk(t *testing.T) {
 	}
 	for _, n := range c.Nodes {
 		n.Kill()
+	}
+	file := filepath.Join(t.TempDir(), "salvaged.rkvbackup")
+	if out := succeed(t, "data", "salvage", "--dir", away.Data, file); !strings.Contains(out, "1000 keys") {
+		t.Errorf("salvage of a long log:\n%s", out)
 	}
 	startAll(t, c)
 	sameState(t, c)

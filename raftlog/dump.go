@@ -48,14 +48,14 @@ func Dump(dir string, w io.Writer, o DumpOptions) error {
 	case !errors.Is(n.errDone, fs.ErrNotExist): // the first release has no such file
 		d.fault(n.errDone)
 	}
-	c, err := readChain(dir, true)
+	c, err := readChainTail(dir, true, func([]raft.Entry) {})
 	for _, number := range numbers {
 		d.segment(filepath.Join(dir, segmentName(number)), number, err == nil && number == c.active)
 	}
 	if err == nil {
 		var now notes
 		now, err = c.settle(n, func(what string, args ...any) { d.print("WARNING %s %v\n", what, args) })
-		d.durable(&c.durable, now.vote)
+		d.durable(c.durable, c.reader(dir), now.vote)
 	}
 	d.fault(err)
 	if d.first != nil {
@@ -116,19 +116,22 @@ func (d *dumper) segment(path string, number uint64, newest bool) {
 }
 
 // durable shows the log as a node would find it.
-func (d *dumper) durable(log *raft.Durable, b ballot) {
+func (d *dumper) durable(log raft.Durable, read ReadFunc, b ballot) {
+	last := LastOf(log).Index
 	d.print("log: term %d vote %v commit %d seq %d fence %d, base %v, %d entries\n",
-		b.term, b.vote, log.State.Commit, b.seq, b.fence, log.Base, len(log.Entries))
-	for i := range log.Entries {
-		e := &log.Entries[i]
-		if !d.opts.Entries && i > 0 && i < len(log.Entries)-1 {
-			continue
+		b.term, b.vote, log.State.Commit, b.seq, b.fence, log.Base, last-log.Base.Index)
+	for batch, err := range Batches(log, read, 0) {
+		d.fault(err)
+		for _, e := range batch {
+			if !d.opts.Entries && e.Index > log.Base.Index+1 && e.Index < last {
+				continue
+			}
+			d.print("%v type %d time %d, %d bytes", e.EntryID, e.Type, e.Time, len(e.Data))
+			if n := min(len(e.Data), max(d.opts.Data, 0)); n > 0 {
+				d.print(" %q", e.Data[:n])
+			}
+			d.print("\n")
 		}
-		d.print("%v type %d time %d, %d bytes", e.EntryID, e.Type, e.Time, len(e.Data))
-		if n := min(len(e.Data), max(d.opts.Data, 0)); n > 0 {
-			d.print(" %q", e.Data[:n])
-		}
-		d.print("\n")
 	}
 }
 

@@ -35,6 +35,7 @@ func Open(dir string, o Options) (_ *Bolt, err error) {
 		return nil, err
 	}
 	b := &Bolt{dir: dir, opts: o, lock: lock, spares: spareLimit{wake: make(chan struct{}, 1)}}
+	b.reader.dir = dir
 	b.spares.set(int64(o.Spares))
 	if err := b.open(); err != nil {
 		if b.active != nil {

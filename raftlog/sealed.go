@@ -16,6 +16,7 @@ const spanBytes = 1 << 20
 
 // sealedLog lets other goroutines read the sealed segments while the log is written.
 type sealedLog struct {
+	dir  string
 	view atomic.Pointer[sealedView]
 
 	mu     sync.Mutex          // held during a read
@@ -41,23 +42,25 @@ func (b *Bolt) Sealed() raft.Index { return max(b.reader.view.Load().end, 1) - 1
 // Read returns committed entries from the sealed segments: those from from to to, or the first of them if they
 // lie in several segments. It verifies their checksums. Any goroutine may call it. It fails if a Write has
 // compacted the entries, or does so meanwhile.
-func (b *Bolt) Read(from, to raft.Index) ([]raft.Entry, error) {
-	v := b.reader.view.Load()
+func (b *Bolt) Read(from, to raft.Index) ([]raft.Entry, error) { return b.reader.readRange(from, to) }
+
+func (l *sealedLog) readRange(from, to raft.Index) ([]raft.Entry, error) {
+	v := l.view.Load()
 	end := min(v.end, to+1)
 	for _, s := range slices.Backward(v.segments) {
 		if s.from <= from && from < end {
-			entries, err := b.reader.read(filepath.Join(b.dir, segmentName(s.number)), s.number, from, end)
+			entries, err := l.read(s.number, from, end)
 			if err != nil {
-				return nil, fmt.Errorf("read entries %d to %d of the log in %s: %w", from, end-1, b.dir, err)
+				return nil, fmt.Errorf("read entries %d to %d of the log in %s: %w", from, end-1, l.dir, err)
 			}
 			return entries, nil
 		}
 		end = min(end, s.from)
 	}
-	return nil, fmt.Errorf("read entry %d of the log in %s: it is in no sealed segment: %w", from, b.dir, ErrMisuse)
+	return nil, fmt.Errorf("read entry %d of the log in %s: it is in no sealed segment: %w", from, l.dir, ErrMisuse)
 }
 
-func (l *sealedLog) read(path string, number uint64, from, end raft.Index) ([]raft.Entry, error) {
+func (l *sealedLog) read(number uint64, from, end raft.Index) ([]raft.Entry, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.cached.Value()
@@ -68,7 +71,7 @@ func (l *sealedLog) read(path string, number uint64, from, end raft.Index) ([]ra
 			buf = s.buf
 		}
 		var err error
-		if s, err = readSegment(path, number, buf, false); err != nil {
+		if s, err = readSegment(filepath.Join(l.dir, segmentName(number)), number, buf, false); err != nil {
 			return nil, err
 		}
 	}

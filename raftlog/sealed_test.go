@@ -78,6 +78,22 @@ func TestSealedSegmentsAreReadBack(t *testing.T) {
 		if err := b.Close(); err != nil {
 			t.Fatal(err)
 		}
+		stored, read, err := Read(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want, _ = model.Load()
+		skip := rnd.IntN(len(want.Entries))
+		var streamed []raft.Entry
+		for batch, err := range Batches(stored, read, want.Entries[skip].Index) {
+			if streamed = append(streamed, batch...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		id := want.Entries[skip].EntryID
+		if !equalEntries(streamed, want.Entries[skip:]) || !Holds(stored, id) || Holds(stored, raft.EntryID{Term: id.Term + 1, Index: id.Index}) {
+			t.Fatalf("round %d: %d entries were streamed from %v, want %d", round, len(streamed), id, len(want.Entries)-skip)
+		}
 	}
 	if spans == 0 || reads < 100 {
 		t.Errorf("only %d spans and %d reads", spans, reads)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -110,7 +109,7 @@ func openStopped(dir string) (_ *stopped, err error) {
 	if err := refuseDiverged(dir); err != nil {
 		return nil, err
 	}
-	if s.log, err = raftlog.Open(filepath.Join(dir, daemon.LogDir), raftlog.Options{Logger: slog.New(slog.DiscardHandler)}); err != nil {
+	if s.log, err = raftlog.Open(filepath.Join(dir, daemon.LogDir), raftlog.Options{Released: func([]raft.Entry) {}}); err != nil {
 		return nil, exitWith(daemon.LogCode(err), err)
 	}
 	if s.durable, err = s.log.Load(); err != nil {
@@ -160,7 +159,15 @@ func (s *stopped) replay() (*statemachine.Machine, error) {
 	if m.Applied() == s.core.Last { // any later entries on disk conflict with the snapshot
 		return m, nil
 	}
-	return m, backup.Replay(m, s.durable.Entries)
+	for batch, err := range raftlog.Batches(s.durable, s.log.Read, m.Applied().Index+1) {
+		if err == nil {
+			err = backup.Replay(m, batch)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return m, nil
 }
 
 // Close gives the directory free.
@@ -203,6 +210,7 @@ func recoverCluster(w io.Writer, dir string, accept bool, minIndex raft.Index) (
 	if !accept {
 		return errNotAccepted
 	}
+	daemon.LimitHeap()
 	state, err := s.replay()
 	if _, ok := errors.AsType[*backup.EntryError](err); ok {
 		return exitWith(exitDamaged, fmt.Errorf("%w; nothing was changed. Use the previous or a fixed binary, or turn the directory "+

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
 	"slices"
@@ -110,6 +111,7 @@ func salvage(dir string, skip skipEntries, w, report io.Writer) error {
 	}
 	defer id.Close()
 	rec := id.Record()
+	daemon.LimitHeap()
 	s, err := readRemains(dir, rec, report)
 	if err != nil {
 		return err
@@ -123,7 +125,9 @@ func salvage(dir string, skip skipEntries, w, report io.Writer) error {
 	}
 
 	m, r := newMeter(report), backup.Recovery{Skip: skip}
-	p, err := r.Salvage(s.load, s.entries, s.snapshot.Config, m.show)
+	p, err := r.Salvage(s.load, s.entries, s.snapshot.Config, func(applied raft.Index) {
+		m.show(int64(applied-s.snapshot.Last.Index), int64(s.last.Index-s.snapshot.Last.Index))
+	})
 	m.clear()
 	if err != nil {
 		return err
@@ -194,7 +198,7 @@ func printLeftOut(w io.Writer, r *backup.Recovery, last raft.Index) {
 type remains struct {
 	file     string // of snapshot; empty if there is none
 	snapshot raft.SnapshotMeta
-	entries  []raft.Entry // after snapshot
+	entries  iter.Seq2[[]raft.Entry, error] // after snapshot
 	last     raft.EntryID
 	commit   raft.Index
 	fenced   bool
@@ -208,7 +212,7 @@ func readRemains(dir string, rec identity.Record, report io.Writer) (*remains, e
 	if err := refuseDiverged(dir); err != nil {
 		return nil, err
 	}
-	log, err := raftlog.Read(filepath.Join(dir, daemon.LogDir))
+	log, read, err := raftlog.Read(filepath.Join(dir, daemon.LogDir))
 	if err != nil {
 		return nil, exitWith(daemon.LogCode(err), fmt.Errorf("%w; use another node", err))
 	}
@@ -241,12 +245,10 @@ func readRemains(dir string, rec identity.Record, report io.Writer) (*remains, e
 		return nil, exitWith(exitDamaged, fmt.Errorf("%s has no usable snapshot of the entries up to %d; use another node", dir, first))
 	}
 	// As at a start, a log that does not contain the snapshot's last entry is outdated.
-	if i := slices.IndexFunc(log.Entries, func(e raft.Entry) bool { return e.EntryID == s.last }); i >= 0 || log.Base == s.last {
-		s.entries = log.Entries[i+1:]
+	if !raftlog.Holds(log, s.last) {
+		log = raft.Durable{State: log.State, Base: s.last}
 	}
-	if n := len(s.entries); n > 0 {
-		s.last = s.entries[n-1].EntryID
-	}
+	s.entries, s.last = raftlog.Batches(log, read, s.last.Index+1), raftlog.LastOf(log)
 	s.commit = max(s.snapshot.Last.Index, min(log.State.Commit, s.last.Index))
 	return s, nil
 }

@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"errors"
+	"iter"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -78,7 +79,7 @@ func TestRecoveryLeavesOutExactlyWhatItReports(t *testing.T) {
 			if source == "archive" {
 				p, err = rec.history().Rebuild(t.Context(), n, r, noProgress)
 			} else {
-				p, err = r.Salvage(emptyState, rec.entries[1:], raft.Configuration{}, noProgress)
+				p, err = r.Salvage(emptyState, oneBatch(rec.entries[1:]), raft.Configuration{}, func(raft.Index) {})
 			}
 			if err != nil {
 				t.Fatalf("seed %d, %s: %v", seed, source, err)
@@ -129,7 +130,7 @@ func TestSkippedWriteKeepsTheLaterWritesOfItsSession(t *testing.T) {
 			})
 		}
 		r := &Recovery{Skip: []raft.Index{3}}
-		p, err := r.Salvage(emptyState, entries, raft.Configuration{}, noProgress)
+		p, err := r.Salvage(emptyState, oneBatch(entries), raft.Configuration{}, func(raft.Index) {})
 		if err != nil || len(r.Skipped) != 1 || r.Stopped != nil {
 			t.Fatalf("%s: %v, skipped %v, stopped %v", kind, err, r.Skipped, r.Stopped)
 		}
@@ -146,7 +147,7 @@ func TestRecoveryStopsAtAnEntryThatFailsWithoutItsWrites(t *testing.T) {
 	entries := record(t, 5).entries[1:]
 	poisonWhere(t, func(e raft.Entry) bool { return e.Index == 3 })
 	r := &Recovery{Skip: []raft.Index{3}}
-	p, err := r.Salvage(emptyState, entries, raft.Configuration{}, noProgress)
+	p, err := r.Salvage(emptyState, oneBatch(entries), raft.Configuration{}, func(raft.Index) {})
 	if err != nil || p.Machine.Applied().Index != 2 || r.Stopped == nil || len(r.Skipped) != 0 {
 		t.Errorf("%v, skipped %v, stopped %v", err, r.Skipped, r.Stopped)
 	}
@@ -169,4 +170,8 @@ func TestOperationNamesNoValues(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+}
+
+func oneBatch(entries []raft.Entry) iter.Seq2[[]raft.Entry, error] {
+	return func(yield func([]raft.Entry, error) bool) { yield(entries, nil) }
 }

@@ -1,33 +1,31 @@
 package backup
 
 import (
-	"slices"
+	"iter"
 	"time"
 
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
-// salvageBatch is how many entries are replayed between two reports of progress.
-const salvageBatch = 4096
-
 // Salvage replays entries on top of the state that load returns, which it calls again after each entry that fails.
-// The caller describes the result in Point.About, except for Taken. progress counts entries.
-func (r *Recovery) Salvage(load func() (*statemachine.Machine, error), entries []raft.Entry,
-	members raft.Configuration, progress func(done, all int64)) (*Point, error) {
+// The caller describes the result in Point.About, except for Taken. progress gets the index that is applied.
+func (r *Recovery) Salvage(load func() (*statemachine.Machine, error), entries iter.Seq2[[]raft.Entry, error],
+	members raft.Configuration, progress func(raft.Index)) (*Point, error) {
 	p := &Point{members: members}
 	err := r.retry(func() (err error) {
 		p.Machine = nil // one state in memory at a time
 		if p.Machine, err = load(); err != nil {
 			return err
 		}
-		done := 0
-		for batch := range slices.Chunk(entries, salvageBatch) {
-			if err := r.replay(p.Machine, batch); err != nil {
+		for batch, err := range entries {
+			if err == nil {
+				err = r.replay(p.Machine, batch)
+			}
+			if err != nil {
 				return err
 			}
-			done += len(batch)
-			progress(int64(done), int64(len(entries)))
+			progress(p.Machine.Applied().Index)
 		}
 		return nil
 	})

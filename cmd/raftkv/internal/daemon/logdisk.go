@@ -65,26 +65,25 @@ func (d *daemon) bytesIn(folder string) (n int64) {
 // entriesUpTo returns the newest entries of a loaded log up to last, for about bytes if they must be read from disk.
 // It returns none if the log does not hold last.
 func entriesUpTo(store *raftlog.Bolt, durable raft.Durable, last raft.EntryID, bytes int) ([]raft.Entry, error) {
-	var entries []raft.Entry
-	if n := len(durable.Spans); n > 0 {
-		from, to := durable.Base.Index+1, min(last.Index, durable.Spans[n-1].Last.Index)
-		for _, s := range slices.Backward(durable.Spans) {
-			if s.Last.Index >= to {
-				continue
-			}
-			if bytes -= s.Bytes; bytes < 0 {
-				from = s.Last.Index + 1
-				break
-			}
+	if !raftlog.Holds(durable, last) {
+		return nil, nil
+	}
+	var from raft.Index
+	for _, s := range slices.Backward(durable.Spans) {
+		if s.Last.Index >= last.Index {
+			continue
 		}
-		for from <= to {
-			part, err := store.Read(from, to)
-			if err != nil {
-				return nil, err
-			}
-			entries, from = append(entries, part...), from+raft.Index(len(part))
+		if bytes -= s.Bytes; bytes < 0 {
+			from = s.Last.Index + 1
+			break
 		}
 	}
-	entries = append(entries, durable.Entries...)
-	return entries[:1+slices.IndexFunc(entries, func(e raft.Entry) bool { return e.EntryID == last })], nil
+	var entries []raft.Entry
+	for batch, err := range raftlog.Batches(durable, store.Read, from) {
+		if err != nil || batch[0].Index > last.Index {
+			return entries, err
+		}
+		entries = append(entries, batch[:min(raft.Index(len(batch)), last.Index+1-batch[0].Index)]...)
+	}
+	return entries, nil
 }

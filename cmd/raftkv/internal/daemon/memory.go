@@ -174,3 +174,10 @@ func tuneCollector(ctx context.Context, pages *largePages, memory func() uint64)
 		}
 	}
 }
+
+// LimitHeap keeps the garbage of a command that rebuilds a node's state within the memory of the process.
+func LimitHeap() {
+	if ownsCollector() {
+		debug.SetMemoryLimit(heapLimit(processMemory()))
+	}
+}
