@@ -53,12 +53,19 @@ func readOrigin(b []byte) (o origin, ok bool) {
 	return origin{int64(session), seq, xxh3.Uint128{Hi: binary.LittleEndian.Uint64(b), Lo: binary.LittleEndian.Uint64(b[8:])}}, true
 }
 
+// maxEffectsDepth bounds arrays in arrays in the result of OpEffects. It is a constant of the format.
+const maxEffectsDepth = 8
+
+func checkEffectsResult(b []byte) error {
+	return new(Result).decodeAll(b, maxResultDepth-maxEffectsDepth, new([]Result))
+}
+
 // inspectEffects checks what a script did. inner is scratch.
 func inspectEffects(c, inner *Command) error {
 	if _, ok := readOrigin(c.Args[0]); !ok && len(c.Args[0]) > 0 {
 		return &refusedError{"ERR effects of a script without a valid origin"}
 	}
-	if _, err := DecodeResult(c.Args[1]); err != nil {
+	if err := checkEffectsResult(c.Args[1]); err != nil {
 		return &refusedError{"ERR effects of a script: " + err.Error()}
 	}
 	for _, b := range c.Args[2:] {

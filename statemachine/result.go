@@ -50,12 +50,12 @@ func AppendResult(dst []byte, r Result) []byte {
 // AppendArray starts an array. So many results must follow.
 func AppendArray(dst []byte, count int) []byte { return appendArray(dst, count) }
 
-// maxResultDepth bounds arrays in arrays.
-const maxResultDepth = 8
+// maxResultDepth bounds arrays in arrays. OpWhole of a stream in a transaction is the deepest.
+const maxResultDepth = 9
 
 // DecodeResult is the inverse of AppendResult. The result aliases b. The error wraps ErrMalformed.
 func DecodeResult(b []byte) (r Result, err error) {
-	err = r.decodeAll(b, new([]Result))
+	err = r.decodeAll(b, 0, new([]Result))
 	return r, err
 }
 
@@ -69,7 +69,7 @@ type ResultDecoder struct {
 func (d *ResultDecoder) Decode(b []byte) (*Result, error) {
 	d.Reset()
 	r, spare := &d.results[0], d.results[1:]
-	err := r.decodeAll(b, &spare)
+	err := r.decodeAll(b, 0, &spare)
 	d.used = len(d.results) - len(spare)
 	return r, err
 }
@@ -123,8 +123,8 @@ func CountResults(b []byte) (n int) {
 	return n
 }
 
-func (r *Result) decodeAll(b []byte, spare *[]Result) error {
-	rest, err := r.decode(b, 0, spare)
+func (r *Result) decodeAll(b []byte, depth int, spare *[]Result) error {
+	rest, err := r.decode(b, depth, spare)
 	if err == nil && len(rest) > 0 {
 		err = fmt.Errorf("decode result: %d bytes left over: %w", len(rest), ErrMalformed)
 	}

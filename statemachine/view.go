@@ -267,6 +267,10 @@ func (v *View) run(c *Command, eval func(*Command) []byte) []byte {
 			dst = v.Do(inner, dst)
 		}
 	}
+	// The log would refuse the entry, and later scripts of this view would have seen its writes.
+	if v.fault == "" && checkEffectsResult(dst) != nil {
+		v.fault = "ERR the transaction did nothing: its replies are nested too deeply for one that has a script"
+	}
 	return dst
 }
 
