@@ -1,5 +1,10 @@
 package statemachine
 
+import (
+	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
+)
+
 // The memory limit is enforced here, while an entry is applied. A check before the log would pass
 // any number of small pipelined commands that each allocate megabytes, and every replay would crash.
 
@@ -25,7 +30,10 @@ type admission struct {
 	admitted bool  // only the hard limit applies from here on
 	start    int64 // size of the state at the start
 	growth   int64 // estimated so far; what the unit deletes is not freed before it ends
+	demand   int64 // the growth that the hard limit refused, or 0
 	undo     undoCost
+
+	storing *Command // the running write, if it is charged its computed result
 }
 
 func (m *Machine) beginAdmission() {
@@ -41,20 +49,22 @@ func (m *Machine) admit(c *Command) bool {
 	if s.Revocable() && !m.admitUndo(c) {
 		return false
 	}
+	a.storing = nil
 	check := growth.check(c)
 	if check == checkNothing {
 		return true
 	}
-	need, grows := growth.bytes(s, c), check == checkLimit
-	// Never inside a transaction or script, which must not see keys vanish.
-	if s.memory.Max.Policy != NoEviction && !s.InTransaction() && s.below == nil {
-		m.evictFor(need)
-		a.start = s.used()
+	need, grows := int64(0), check == checkLimit
+	if growth.computed && s.level >= reclaimLevel {
+		a.storing = c
+	} else {
+		need = growth.bytes(s, c)
 	}
+	exhausted := m.evictFor(need, c)
 	if check == checkInside {
 		return true // its commands are checked as they run
 	}
-	if grows && !a.admitted && m.Memory().Full() {
+	if grows && !a.admitted && (exhausted || m.Memory().Full()) {
 		m.outOfMemory++
 		if !a.script {
 			m.refused = OutOfMemory
@@ -63,6 +73,23 @@ func (m *Machine) admit(c *Command) bool {
 	}
 	a.admitted = a.admitted || grows
 	return m.allocate(need)
+}
+
+// admitResult reports whether the memory limit lets a STORE command replace old, which may be nil, by its result.
+func (ex *executor) admitResult(old *item, key []byte, result collection.Content) bool {
+	c := ex.admission.storing
+	if c == nil {
+		return true
+	}
+	need := store.FootprintOf(key, result)
+	if old != nil && !ex.st.Revocable() { // otherwise it is kept for a rollback
+		need = max(need-old.Footprint(), 0)
+	}
+	if ex.evictFor(need, c) {
+		ex.outOfMemory++
+		return false
+	}
+	return ex.allocate(need)
 }
 
 // allocate reports whether the running unit may grow by need bytes more. If not, the unit is aborted.
@@ -77,7 +104,7 @@ func (ex *executor) allocate(need int64) bool {
 	shrinks := after <= a.start && a.growth <= s.memory.Capacity/16
 	if max(after, a.start+a.growth) > s.memory.hardLimit() && !shrinks {
 		ex.outOfMemory++
-		ex.refused = OutOfMemory
+		ex.refused, a.demand = OutOfMemory, max(after-a.start, a.growth)
 		return false
 	}
 	return true

@@ -25,8 +25,10 @@ func init() {
 		{op: OpBitField, name: "bitfield", level: 1, class: classWrite, least: 1, most: unbounded, strings: firstKey,
 			edits: firstKey, growth: adds(bitFieldGrowth), undo: undoArguments, run: (*executor).bitField},
 		{op: OpGetBit, name: "getbit", level: 1, class: classRead, least: 1, most: 1, key: stringKey, run: (*executor).getBit},
-		{op: OpBitCount, name: "bitcount", level: 1, class: classRead, flags: FlagFrom | FlagBits, least: 1, most: 1, key: stringKey, run: (*executor).bitCount},
-		{op: OpBitPos, name: "bitpos", level: 1, class: classRead, flags: FlagOne | FlagFrom | FlagTo | FlagBits, least: 1, most: 1, key: stringKey, run: (*executor).bitPos},
+		{op: OpBitCount, name: "bitcount", level: 1, class: classRead, flags: FlagFrom | FlagBits, least: 1, most: 1, key: stringKey,
+			traits: searchesBytes, run: (*executor).bitCount},
+		{op: OpBitPos, name: "bitpos", level: 1, class: classRead, flags: FlagOne | FlagFrom | FlagTo | FlagBits, least: 1, most: 1, key: stringKey,
+			traits: searchesBytes, run: (*executor).bitPos},
 		{op: OpReadField, name: "bitfield_ro", level: 1, class: classRead, least: 1, most: unbounded, key: stringKey, run: (*executor).readField},
 	})
 }

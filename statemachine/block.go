@@ -55,8 +55,10 @@ func (m *Machine) block(c *Command, _ *item, dst []byte) []byte {
 	}
 	commands := c.Args[2*c.Num:]
 	if c.Op == OpBlock && m.st.level >= rollbackLevel {
-		return m.transaction(commands, dst)
+		return m.transaction(c, commands, dst)
 	}
+	m.inTransaction = true
+	defer func() { m.inTransaction = false }()
 	dst = appendArray(dst, len(commands))
 	start := len(dst)
 	for _, b := range commands {
@@ -74,14 +76,22 @@ func (m *Machine) block(c *Command, _ *item, dst []byte) []byte {
 }
 
 // transaction runs the commands of a block that writes, and rolls them back if a limit refuses one.
-func (m *Machine) transaction(commands [][]byte, dst []byte) []byte {
+func (m *Machine) transaction(c *Command, commands [][]byte, dst []byte) []byte {
 	s, start, n := m.st, len(dst), m.revocable(commands)
 	dst = appendArray(dst, len(commands))
 	first, steps := len(dst), m.steps
 	s.begin()
+	m.inTransaction = true
 	dst = m.runUntilRefused(commands[:n], dst)
-	if m.refused != "" {
+	if m.refused == "" && m.maySearchTooMuch(commands[n:]) {
+		dst, n = m.runUntilRefused(commands[n:], dst), len(commands)
+	}
+	if m.inTransaction = false; m.refused != "" {
 		s.rollback()
+		if m.reclaimForRetry(c) {
+			m.steps = steps
+			return m.transaction(c, commands, dst[:start])
+		}
 		return appendError(dst[:start], "EXECABORT Transaction discarded because of: "+m.refused)
 	}
 	if s.held.dropped {

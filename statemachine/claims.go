@@ -306,6 +306,7 @@ func (ex *executor) xdeliveries(c *Command, it *item, dst []byte) []byte {
 			return false
 		}
 		if least := int64(c.Seq); least != 0 && idle < least {
+			ex.st.Charge(store.VisitCost)
 			return true
 		}
 		if p.measuring() {

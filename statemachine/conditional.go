@@ -30,7 +30,7 @@ func init() {
 			edits: noKeys, growth: addsArguments, undo: undoKeyPairs, run: (*executor).msetEx},
 		{op: OpDelEx, name: "delex", level: 6, class: classWrite, flags: FlagNot | FlagDigest, least: 2, most: 2, key: anyKey, frees: true,
 			edits: noKeys, growth: addsNothing, undo: undoKey, traits: neverRefused, run: (*executor).delEx},
-		{op: OpDigest, name: "digest", level: 6, class: classRead, least: 1, most: 1, key: stringKey, traits: prefetchValue, run: (*executor).digest},
+		{op: OpDigest, name: "digest", level: 6, class: classRead, least: 1, most: 1, key: stringKey, traits: prefetchValue | searchesBytes, run: (*executor).digest},
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 
 // Reads bypass the log, so how keys are used is not replicated state. The leader asks OpVictims,
 // which consults its Usage, and proposes the OpEvict that it returns. If writes outrun that,
-// evictFor picks victims from replicated state alone.
+// reclaim.go picks victims from replicated state alone.
 
 // Operations of eviction.
 const (
@@ -136,7 +136,7 @@ type victim struct {
 
 // victims samples the candidates and returns the coldest ones, until they free bytes or fill a batch.
 // Without usage, LRU and LFU go by the last write.
-func (s *state) victims(bytes int64, random codec.Rand, usage Usage) []victim {
+func (s *state) victims(bytes int64, random codec.Rand, usage Usage, spared map[*item]bool) []victim {
 	policy, candidates := s.memory.Max.Policy, s.candidates()
 	if candidates == 0 {
 		return nil
@@ -167,7 +167,7 @@ func (s *state) victims(bytes int64, random codec.Rand, usage Usage) []victim {
 		if bytes <= 0 || len(chosen) == len(sample)/samplesPerVictim || keyBytes > maxVictimBytes {
 			break
 		}
-		if !seen[v.it] {
+		if !seen[v.it] && !spared[v.it] {
 			seen[v.it], chosen = true, append(chosen, v)
 			bytes -= v.it.Footprint()
 			keyBytes += len(v.it.Key())
@@ -191,7 +191,7 @@ func (m *Machine) pickVictims(c *Command, _ *item, dst []byte) []byte {
 		return appendNil(dst)
 	}
 	evict := Command{Op: OpEvict}
-	for _, v := range m.st.victims(m.st.excess(), codec.Rand(c.Num), m.usage) {
+	for _, v := range m.st.victims(m.st.excess(), codec.Rand(c.Num), m.usage, nil) {
 		condition := binary.BigEndian.AppendUint16(nil, v.in.Number())
 		evict.Args = append(evict.Args, codec.BytesOf(v.it.Key()), binary.BigEndian.AppendUint64(condition, v.in.VersionOf(v.it)))
 	}
@@ -215,33 +215,13 @@ func (m *Machine) evict(c *Command, _ *item, dst []byte) []byte {
 	return appendInt(dst, int64(m.evicted-before))
 }
 
-func (m *Machine) evictKey(ks *store.Keyspace, it *item) {
-	s := m.st
+func (ex *executor) evictKey(ks *store.Keyspace, it *item) {
+	s := ex.st
 	defer s.use(s.use(DB(ks.Number())))
 	if s.Due(it) {
 		s.Expire(it)
 		return
 	}
 	s.Remove(it, "evicted", store.OfEviction)
-	m.evicted++
-}
-
-// evictFor frees memory for a write that would take the data well above its limit.
-func (m *Machine) evictFor(need int64) {
-	s := m.st
-	limit := s.memory.Limit()
-	ceiling := limit + max(limit/8, 4<<20)
-	if s.memory.Capacity > 0 {
-		ceiling = min(ceiling, s.memory.Capacity)
-	}
-	if emptyFootprint+need > ceiling {
-		return // emptying the store would not help
-	}
-	// The cost stays proportional to the write. A larger excess is left to the leader, which knows the reads.
-	goal := max(ceiling-need, s.used()-2*need)
-	for random := codec.Rand(s.Applied.Index); s.used() > goal && s.candidates() > 0; {
-		for _, v := range s.victims(s.used()-goal, codec.Rand(random.Next()), nil) {
-			m.evictKey(v.in, v.it)
-		}
-	}
+	ex.evicted++
 }

@@ -8,6 +8,7 @@ type executor struct {
 	st *state
 
 	admission   admission
+	evicted     uint64 // see Memory
 	outOfMemory uint64 // see Memory.Refused
 	steps       int64  // see goThrough
 	refused     string // the error of the last refusal, see refuse

@@ -32,7 +32,8 @@ func init() {
 		{op: OpXAutoClaim, name: "xautoclaim", level: collectionLevel, class: classWrite, flags: FlagJustID, least: 4, most: 4, key: streamKey,
 			edits: firstKey, growth: addsNothing, undo: undoDeliveries(autoClaimed), run: (*executor).xautoClaim},
 		{op: OpXPending, name: "xpending", level: collectionLevel, class: classRead, least: 2, most: 2, key: streamKey, run: (*executor).xpending},
-		{op: OpXDeliveries, name: "xpending", level: collectionLevel, class: classRead, least: 5, most: 6, key: streamKey, run: (*executor).xdeliveries},
+		{op: OpXDeliveries, name: "xpending", level: collectionLevel, class: classRead, least: 5, most: 6, key: streamKey,
+			traits: searchesElements, run: (*executor).xdeliveries},
 		{op: OpXInfo, name: "xinfo|stream", level: collectionLevel, class: classRead, least: 1, most: 1, key: streamKey, run: (*executor).xinfo},
 		{op: OpXInfoFull, name: "xinfo|stream", level: collectionLevel, class: classRead, least: 1, most: 1, key: streamKey, run: (*executor).xinfoFull},
 		{op: OpXGroups, name: "xinfo|groups", level: collectionLevel, class: classRead, least: 1, most: 1, key: streamKey, run: (*executor).xgroups},
@@ -348,7 +349,7 @@ func (p *page) id(id stream.ID) bool {
 	return p.n != p.count
 }
 
-var addsPending = &growthRule{checkPending, argumentsAsFields}
+var addsPending = &growthRule{check: checkPending, bytes: argumentsAsFields}
 
 // checkPending limits an XREADGROUP that delivers new entries which must be acknowledged.
 // Consumers must go on at the limit, but those that never acknowledge must stop somewhere.

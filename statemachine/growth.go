@@ -6,6 +6,10 @@ import "github.com/raftkv/raftkv/statemachine/internal/store"
 type growthRule struct {
 	check func(*Command) memoryCheck
 	bytes func(*state, *Command) int64 // estimated before the command runs
+
+	// computed replaces the estimate from reclaimLevel on: the handler builds a value within
+	// executor.resultLimit and passes it to executor.replace, which charges it.
+	computed bool
 }
 
 // memoryCheck is how Machine.admit treats a write.
@@ -20,15 +24,22 @@ const (
 
 var (
 	addsNothing       = &growthRule{check: always(checkNothing)}
-	addsArguments     = &growthRule{always(checkLimit), argumentsAsFields}
-	transactionGrowth = &growthRule{always(checkInside), argumentsAsFields}
-	pushGrowth        = &growthRule{unlessRequeued, argumentBytes}
-	zaddGrowth        = &growthRule{unlessRequeued, argumentsAsFields}
+	addsArguments     = &growthRule{check: always(checkLimit), bytes: argumentsAsFields}
+	transactionGrowth = &growthRule{check: always(checkInside), bytes: argumentsAsFields}
+	pushGrowth        = &growthRule{check: unlessRequeued, bytes: argumentBytes}
+	zaddGrowth        = &growthRule{check: unlessRequeued, bytes: argumentsAsFields}
 )
 
 // adds returns the rule of a write that can allocate more than its arguments.
 func adds(more func(*state, *Command) int64) *growthRule {
-	return &growthRule{always(checkLimit), func(s *state, c *Command) int64 { return argumentsAsFields(s, c) + more(s, c) }}
+	return &growthRule{check: always(checkLimit), bytes: func(s *state, c *Command) int64 { return argumentsAsFields(s, c) + more(s, c) }}
+}
+
+// stores returns the rule of a STORE command. estimate applies below reclaimLevel.
+func stores(estimate func(*state, *Command) int64) *growthRule {
+	rule := adds(estimate)
+	rule.computed = true
+	return rule
 }
 
 func always(check memoryCheck) func(*Command) memoryCheck {

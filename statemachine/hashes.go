@@ -51,7 +51,8 @@ func init() {
 		{op: OpHExists, name: "hexists", level: collectionLevel, class: classRead, least: 2, most: 2, key: hashKey, run: (*executor).hexists},
 		{op: OpHRandom, name: "hrandfield", level: collectionLevel, class: classRead, flags: FlagValues, least: 1, most: 1, key: hashKey,
 			traits: seedInSeq, run: (*executor).hrandfield},
-		{op: OpHScan, name: "hscan", level: collectionLevel, class: classRead, least: 1, most: 2, key: hashKey, run: (*executor).hscan},
+		{op: OpHScan, name: "hscan", level: collectionLevel, class: classRead, least: 1, most: 2, key: hashKey,
+			traits: searchesElements, run: (*executor).hscan},
 	})
 }
 

@@ -286,6 +286,9 @@ func (ex *executor) replace(key []byte, c collection.Content, event string, clas
 	if dst, bad := ex.elementTooLarge(it, key, nil, dst); bad {
 		return dst, true
 	}
+	if !ex.admitResult(it, key, c) {
+		return appendError(dst, OutOfMemory), true
+	}
 	ex.st.Charge(c.Bytes())
 	ex.st.Put(it, key, c, 0, event, class)
 	return dst, false

@@ -10,7 +10,8 @@ const maxCells = 16 << 20
 
 func init() {
 	register([]operation{
-		{op: OpLCS, name: "lcs", level: 1, class: classRead, flags: FlagLen | FlagIdx | FlagWithLen, least: 2, most: 2, run: (*executor).lcs},
+		{op: OpLCS, name: "lcs", level: 1, class: classRead, flags: FlagLen | FlagIdx | FlagWithLen, least: 2, most: 2,
+			traits: searchesBytes, run: (*executor).lcs},
 	})
 }
 

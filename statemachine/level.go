@@ -49,6 +49,9 @@ const (
 	// LongLogLevel allows a log that does not fit into memory, which older binaries load whole.
 	LongLogLevel = 6
 
+	reclaimLevel     = 6 // eviction spares the keys of the request; STORE commands are charged their results
+	searchLimitLevel = 6 // searching in a transaction or script counts against request-elements
+
 	// LuaServerLevel allows function libraries whose top-level code needs Valkey's table server or version 7.4.
 	LuaServerLevel = 6
 )

@@ -44,9 +44,9 @@ func init() {
 		{op: OpLSet, name: "lset", level: collectionLevel, class: classWrite, least: 2, most: 2, key: listKey,
 			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*executor).listSet},
 		{op: OpLInsert, name: "linsert", level: collectionLevel, class: classWrite, flags: FlagRight, least: 3, most: 3, key: listKey,
-			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*executor).listInsert},
+			edits: firstKey, growth: addsArguments, undo: undoArguments, traits: searchesElements, run: (*executor).listInsert},
 		{op: OpLRem, name: "lrem", level: collectionLevel, class: classWrite, least: 2, most: 2, key: listKey, frees: true,
-			edits: firstKey, growth: addsNothing, undo: undoLRem, traits: neverRefused, run: (*executor).listRemove},
+			edits: firstKey, growth: addsNothing, undo: undoLRem, traits: searchesElements | neverRefused, run: (*executor).listRemove},
 		{op: OpLTrim, name: "ltrim", level: collectionLevel, class: classWrite, least: 1, most: 1, key: listKey, frees: true,
 			edits: firstKey, growth: addsNothing, undo: undoEnds, traits: neverRefused, run: (*executor).listTrim},
 		{op: OpLMPop, name: "lmpop", level: collectionLevel, class: classWrite, flags: FlagRight, least: 1, most: unbounded, frees: true,
@@ -55,7 +55,8 @@ func init() {
 			traits: neverRefused | countsElements, run: (*executor).llen},
 		{op: OpLRange, name: "lrange", level: collectionLevel, class: classRead, least: 1, most: 1, key: listKey, run: (*executor).lrange},
 		{op: OpLIndex, name: "lindex", level: collectionLevel, class: classRead, least: 1, most: 1, key: listKey, run: (*executor).lindex},
-		{op: OpLPos, name: "lpos", level: collectionLevel, class: classRead, least: 2, most: 3, key: listKey, run: (*executor).listFind},
+		{op: OpLPos, name: "lpos", level: collectionLevel, class: classRead, least: 2, most: 3, key: listKey,
+			traits: searchesElements, run: (*executor).listFind},
 	})
 }
 

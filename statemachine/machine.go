@@ -22,8 +22,8 @@ type Machine struct {
 	waitEnded   func(id, result []byte) // see OnWaits
 	waitsJumped func(to raft.Index, waits func(id string) bool)
 
-	usage   Usage  // nil: not tracked
-	evicted uint64 // see Memory
+	usage         Usage // nil: not tracked
+	inTransaction bool  // one that a limit may still refuse, or one that only reads
 
 	onWork     func() // see OnWork
 	unreported int64  // bytes processed since it was called

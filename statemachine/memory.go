@@ -116,7 +116,7 @@ func (s *state) replyLimit(most int) int {
 	}
 	// A reply takes up to three times its size while it is built. Small nodes give it more, to hold their largest value.
 	c := s.memory.Capacity
-	return int(min(int64(most), max(c/8, min(c/4, 20<<20), 8<<20)))
+	return int(min(int64(most), max(c/8, min(c/4, 20<<20), minReplyBytes)))
 }
 
 func (ex *executor) maxReply() int { return ex.st.replyLimit(maxReply) }

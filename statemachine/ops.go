@@ -39,16 +39,18 @@ const (
 type trait uint16
 
 const (
-	neverRefused    trait = 1 << iota // adds no data and has a small reply, so at the end of a transaction it needs no journal
-	ignoresElements                   // does not depend on the elements of a key, so it may follow a deferred removal
-	countsElements                    // answers the number of elements, which can be corrected for a deferred removal
-	noTouch                           // is no use of the key for LRU and LFU, so that monitoring does not keep keys alive
-	noStats                           // a read that is no keyspace hit or miss
-	prefetchValue                     // a read of the whole value
-	variesByCPU                       // its result can differ between nodes, so it must stay out of the log
-	keyless                           // a write that changes no key
-	seedInNum                         // Command.Draw puts a random seed into Num
-	seedInSeq                         // or into Seq
+	neverRefused     trait = 1 << iota // adds no data and has a small reply, so at the end of a transaction it needs no journal
+	ignoresElements                    // does not depend on the elements of a key, so it may follow a deferred removal
+	countsElements                     // answers the number of elements, which can be corrected for a deferred removal
+	noTouch                            // is no use of the key for LRU and LFU, so that monitoring does not keep keys alive
+	noStats                            // a read that is no keyspace hit or miss
+	prefetchValue                      // a read of the whole value
+	variesByCPU                        // its result can differ between nodes, so it must stay out of the log
+	keyless                            // a write that changes no key
+	seedInNum                          // Command.Draw puts a random seed into Num
+	seedInSeq                          // or into Seq
+	searchesElements                   // its work can far exceed its reply, and is charged by store.VisitCost per element: see searchlimit.go
+	searchesBytes                      // the same for bytes of strings
 )
 
 // operation is one row of the operation table. Each file registers the rows of its handlers.
@@ -182,6 +184,12 @@ func (m *Machine) dispatch(c *Command, dst []byte) []byte {
 			return m.refuse(dst, "ERR '%v' needs level %d, the cluster is at level %d; upgrade all nodes", c.Op, need, s.level)
 		}
 	}
+	searching := o.has(searchesElements|searchesBytes) && m.limitsSearches()
+	if searching {
+		if fault := m.goThrough(0); fault != "" {
+			return appendError(dst, fault)
+		}
+	}
 	if m.admission.checked && o.class == classWrite && !m.admit(c) {
 		return appendError(dst, OutOfMemory)
 	}
@@ -218,6 +226,9 @@ func (m *Machine) dispatch(c *Command, dst []byte) []byte {
 		dst = o.run(&m.executor, c, it, dst)
 	default:
 		dst = o.control(m, c, it, dst)
+	}
+	if searching {
+		m.countSearch(o, s.Work-work)
 	}
 	m.worked(int64(len(dst)-size) + s.Work - work)
 	return dst

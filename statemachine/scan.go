@@ -14,11 +14,14 @@ const (
 
 func init() {
 	register([]operation{
-		{op: OpScan, name: "scan", level: 1, class: classRead, least: 1, most: 2, run: (*executor).scan},
-		{op: OpKeys, name: "keys", level: 1, class: classRead, least: 1, most: 1, run: (*executor).keys},
+		{op: OpScan, name: "scan", level: 1, class: classRead, least: 1, most: 2,
+			traits: searchesElements, run: (*executor).scan},
+		{op: OpKeys, name: "keys", level: 1, class: classRead, least: 1, most: 1,
+			traits: searchesElements, run: (*executor).keys},
 		{op: OpRandomKey, name: "randomkey", level: 1, class: classRead,
-			traits: ignoresElements | seedInNum, run: (*executor).randomKey},
-		{op: OpScanType, name: "scan", level: collectionLevel, class: classRead, least: 3, most: 3, run: (*executor).scan},
+			traits: searchesElements | ignoresElements | seedInNum, run: (*executor).randomKey},
+		{op: OpScanType, name: "scan", level: collectionLevel, class: classRead, least: 3, most: 3,
+			traits: searchesElements, run: (*executor).scan},
 	})
 }
 

@@ -9,6 +9,13 @@ const (
 	combineScratch = 128 // a member of a sorted set, and its slot in a map
 )
 
+// These thresholds are part of the format. They are variables so that tests reach them with little data.
+var (
+	scratchShare    int64 = 4        // temporary memory is this fraction of the capacity,
+	minScratchBytes int64 = 16 << 20 // but at least so much
+	minReplyBytes   int64 = 8 << 20
+)
+
 // needScratch returns a refusal if a command needs more temporary memory than the smallest member has.
 func (ex *executor) needScratch(op Op, bytes int64) (fault string) {
 	if ex.st.memory.Capacity == 0 || !op.ReadOnly() && !ex.admission.checked {
@@ -20,10 +27,35 @@ func (ex *executor) needScratch(op Op, bytes int64) (fault string) {
 	return ""
 }
 
+// scratchBudget bounds the memory of a result while it is built. The zero value has no bound.
+type scratchBudget struct{ most, used int64 }
+
+// fits records the size of the result so far, and reports whether it may grow further.
+func (b *scratchBudget) fits(bytes int64) bool {
+	b.used = max(b.used, bytes)
+	return b.most == 0 || b.used <= b.most
+}
+
+// resultLimit returns the budget of the running STORE command.
+func (ex *executor) resultLimit() *scratchBudget {
+	if ex.admission.storing == nil || ex.st.memory.Capacity == 0 {
+		return new(scratchBudget)
+	}
+	return &scratchBudget{most: ex.st.scratchLimit(ex.st.used())}
+}
+
+// resultFault returns a refusal if a result has exceeded its budget.
+func (ex *executor) resultFault(op Op, b *scratchBudget) (fault string) {
+	if b.fits(0) {
+		return ""
+	}
+	return ex.refusal("ERR '%v' needs more than the %d bytes of temporary memory that the memory budget leaves", op, b.most)
+}
+
 // scratchLimit returns how much temporary memory one request may take with so much data: a quarter of
 // the capacity, and what the data leaves free.
 func (s *state) scratchLimit(used int64) int64 {
-	return max(s.memory.Capacity/4, 16<<20) + max(s.memory.Capacity-used, 0)
+	return max(s.memory.Capacity/scratchShare, minScratchBytes) + max(s.memory.Capacity-used, 0)
 }
 
 // setBytes returns the accounted size of the sets among keys.

@@ -79,7 +79,8 @@ func (ex *executor) sinter(c *Command, _ *item, dst []byte) []byte {
 }
 
 // combine returns the union of the sets under the keys, or with FlagInter their intersection, or with FlagDiff their difference.
-func (ex *executor) combine(how Flags, keys [][]byte) (out collection.Set, fault string) {
+// The result is incomplete if it exceeds the budget.
+func (ex *executor) combine(how Flags, keys [][]byte, budget *scratchBudget) (out collection.Set, fault string) {
 	list, fault := ex.setsOf(keys)
 	if fault != "" {
 		return out, fault
@@ -88,14 +89,19 @@ func (ex *executor) combine(how Flags, keys [][]byte) (out collection.Set, fault
 	for _, s := range list {
 		all += int64(s.Len())
 	}
+	fits := func(s collection.Set) bool { return budget.fits(s.Bytes() + int64(s.Len())*store.FieldFootprint) }
 	switch how {
 	case 0:
 		if fault = ex.goThrough(all); fault != "" {
 			return out, fault
 		}
-		return collection.Union(list), ""
+		return collection.Union(list, fits), ""
 	case FlagInter:
-		out = collection.SetFrom(func(f func([]byte) bool) { fault = ex.intersect(list, f) })
+		out = collection.SetFrom(func(add func([]byte) bool) {
+			fault = ex.intersect(list, func(member []byte) bool {
+				return budget.fits(budget.used+int64(len(member))+store.FieldFootprint) && add(member)
+			})
+		})
 		return out, fault
 	}
 	if slices.ContainsFunc(keys[1:], func(key []byte) bool { return string(key) == string(keys[0]) }) {
@@ -104,7 +110,7 @@ func (ex *executor) combine(how Flags, keys [][]byte) (out collection.Set, fault
 	if fault = ex.goThrough(min(all, int64(list[0].Len())*int64(len(list)))); fault != "" {
 		return out, fault
 	}
-	return collection.Subtract(list[0], list[1:]), ""
+	return collection.Subtract(list[0], list[1:], fits), ""
 }
 
 func (ex *executor) sunion(c *Command, _ *item, dst []byte) []byte {
@@ -136,7 +142,7 @@ func (ex *executor) combined(c *Command, how Flags, dst []byte) []byte {
 	if fault := ex.needScratch(c.Op, ex.st.setBytes(sources)); fault != "" {
 		return appendError(dst, fault)
 	}
-	s, fault := ex.combine(how, c.Args)
+	s, fault := ex.combine(how, c.Args, new(scratchBudget))
 	if fault != "" {
 		return appendError(dst, fault)
 	}
@@ -148,8 +154,9 @@ func (ex *executor) combined(c *Command, how Flags, dst []byte) []byte {
 
 // setStore replaces what the first key holds, and answers how many members there are.
 func (ex *executor) setStore(c *Command, how Flags, dst []byte) []byte {
-	s, fault := ex.combine(how, c.Args[1:])
-	if fault != "" {
+	budget := ex.resultLimit()
+	s, fault := ex.combine(how, c.Args[1:], budget)
+	if fault = cmp.Or(fault, ex.resultFault(c.Op, budget)); fault != "" {
 		return appendError(dst, fault)
 	}
 	if dst, bad := ex.replace(c.Args[0], *s.Content, c.Op.String(), store.OfSets, dst); bad {

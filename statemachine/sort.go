@@ -35,7 +35,7 @@ func init() {
 	register([]operation{
 		{op: OpSort, name: "sort", level: collectionLevel, class: classRead, flags: FlagDesc | FlagAlpha | FlagBy, least: 2, most: unbounded, run: (*executor).sort},
 		{op: OpSortStore, name: "sort", level: collectionLevel, class: classWrite, flags: FlagDesc | FlagAlpha | FlagBy, least: 3, most: unbounded,
-			edits: noKeys, growth: adds(sortGrowth), undo: undoKey, run: (*executor).sortStore},
+			edits: noKeys, growth: stores(sortGrowth), undo: undoKey, run: (*executor).sortStore},
 	})
 }
 

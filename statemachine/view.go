@@ -30,6 +30,9 @@ type View struct {
 	rollingBack  bool   // giveBack has begun and not ended
 	aborted      string // see Abort
 
+	allowEviction bool
+	eviction      []byte // see Eviction
+
 	// Of the request that runs.
 	commands [][]byte // its writes
 	bytes    int      // of them
@@ -110,7 +113,7 @@ func (v *View) Time() raft.Time { return v.m.st.Now }
 // unless the request is tagged: then the entry carries only the result.
 //
 // Both are nil if the request needs a new view, because earlier ones have used up this one's memory. The
-// caller must then leave it and all later requests for the next run. That never happens to the first request.
+// caller must then leave it and all later requests for the next run. That happens to the first request only after AllowEviction.
 //
 // eval runs a script: by Do, Source and Load it sees the state and changes it. The reply
 // that it returns is opaque here and becomes a result of kind ResultBytes.
@@ -178,7 +181,7 @@ func (v *View) runRequest(request []byte, eval func(*Command) (reply []byte)) (e
 	if v.fault = v.aborted; v.fault == "" {
 		result = v.run(c, eval)
 	}
-	if v.held = m.admission.undo; v.held.exceeded && v.started {
+	if v.held = m.admission.undo; v.held.exceeded && v.started || v.awaitsEviction(c) {
 		v.ended, m.outOfMemory = true, 0
 		return nil, nil
 	}

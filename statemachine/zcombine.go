@@ -79,8 +79,12 @@ func (ex *executor) parts(c *Command, args [][]byte) (list []weighed, fault stri
 }
 
 // zcombine is what the parts make together, in no order. It stops after so many members, 0: never.
-func (ex *executor) zcombine(c *Command, list []weighed, most uint64) (out []collection.Member, fault string) {
+func (ex *executor) zcombine(c *Command, list []weighed, most uint64, budget *scratchBudget) (out []collection.Member, fault string) {
 	before := ex.steps
+	add := func(name []byte, s collection.Score) (more bool) {
+		out = append(out, collection.Member{Score: s, Name: codec.StringOf(name)})
+		return budget.fits(budget.used + int64(len(name)) + combineScratch)
+	}
 	// As in Redis: the order decides how sums are rounded.
 	bySize := func(a, b weighed) int { return cmp.Compare(a.Len(), b.Len()) }
 	if c.Flags&FlagDiff == 0 {
@@ -88,7 +92,11 @@ func (ex *executor) zcombine(c *Command, list []weighed, most uint64) (out []col
 	}
 	switch first := list[0]; {
 	case c.Flags&(FlagDiff|FlagInter) == 0:
-		places := make(map[string]int, list[len(list)-1].Len())
+		largest := list[len(list)-1].Len()
+		if budget.most > 0 {
+			largest = int(min(int64(largest), budget.most/combineScratch))
+		}
+		places := make(map[string]int, largest)
 		for _, p := range list {
 			if fault = ex.goThrough(int64(p.Len())); fault != "" {
 				ex.steps = before
@@ -98,11 +106,10 @@ func (ex *executor) zcombine(c *Command, list []weighed, most uint64) (out []col
 				s = s.OrZero()
 				if at, again := places[codec.StringOf(name)]; again {
 					out[at].Score = c.aggregate(out[at].Score, s)
-				} else {
-					places[codec.StringOf(name)] = len(out)
-					out = append(out, collection.Member{Score: s, Name: codec.StringOf(name)})
+					return true
 				}
-				return true
+				places[codec.StringOf(name)] = len(out)
+				return add(name, s)
 			})
 		}
 	case first.Len() == 0:
@@ -126,11 +133,10 @@ func (ex *executor) zcombine(c *Command, list []weighed, most uint64) (out []col
 					s = c.aggregate(s, other)
 				}
 			}
-			out = append(out, collection.Member{Score: s, Name: codec.StringOf(name)})
-			return uint64(len(out)) != most
+			return add(name, s) && uint64(len(out)) != most
 		})
 	}
-	return out, fault
+	return out, cmp.Or(fault, ex.resultFault(c.Op, budget))
 }
 
 func (c *Command) aggregate(a, b collection.Score) collection.Score {
@@ -163,7 +169,7 @@ func (ex *executor) zcombined(c *Command, _ *item, dst []byte) []byte {
 	} else if fault = ex.needScratch(c.Op, combinedLen(c.Flags, list)*combineScratch); fault != "" {
 		return appendError(dst, fault)
 	}
-	found, fault := ex.zcombine(c, list, most)
+	found, fault := ex.zcombine(c, list, most, new(scratchBudget))
 	switch {
 	case fault != "":
 		return appendError(dst, fault)
@@ -202,7 +208,7 @@ func (ex *executor) zcombineStore(c *Command, _ *item, dst []byte) []byte {
 	case c.Flags&FlagDiff != 0:
 		event = "zdiffstore"
 	}
-	found, fault := ex.zcombine(c, list, 0)
+	found, fault := ex.zcombine(c, list, 0, ex.resultLimit())
 	if fault != "" {
 		return appendError(dst, fault)
 	}
@@ -236,6 +242,10 @@ func (ex *executor) zrangeStore(c *Command, _ *item, dst []byte) []byte {
 	if fault = ex.goThrough(int64(to - from)); fault != "" {
 		return appendError(dst, fault)
 	}
+	budget := ex.resultLimit()
+	if !budget.fits(int64(to-from) * combineScratch) {
+		return appendError(dst, ex.resultFault(c.Op, budget))
+	}
 	list := make([]collection.Member, 0, to-from)
 	// Redis adds them one by one, to a listpack as long as it is one: see stored.
 	packed := to-from <= collection.PackedMembers || c.Flags&(FlagByScore|FlagByLex) != 0
@@ -245,8 +255,11 @@ func (ex *executor) zrangeStore(c *Command, _ *item, dst []byte) []byte {
 			x.Score = 0
 		}
 		list = append(list, x)
-		return true
+		return budget.fits(budget.used + int64(len(x.Name)))
 	})
+	if fault = ex.resultFault(c.Op, budget); fault != "" {
+		return appendError(dst, fault)
+	}
 	return ex.zstore(c.Args[0], list, "zrangestore", dst)
 }
 

@@ -48,9 +48,9 @@ func init() {
 		{op: OpZRemRange, name: "zremrange", level: collectionLevel, class: classWrite, flags: ranges, least: 1, most: 3, key: zsetKey, frees: true,
 			edits: firstKey, growth: addsNothing, undo: undoAt(removedRange), traits: neverRefused, run: (*executor).zremRange},
 		{op: OpZRangeStore, name: "zrangestore", level: collectionLevel, class: classWrite, flags: ranges, least: 2, most: 4,
-			edits: noKeys, growth: adds(zrangeGrowth), undo: undoKey, run: (*executor).zrangeStore},
+			edits: noKeys, growth: stores(zrangeGrowth), undo: undoKey, run: (*executor).zrangeStore},
 		{op: OpZCombineStore, name: "zunionstore", level: collectionLevel, class: classWrite, flags: combineFlags, least: 2, most: unbounded,
-			edits: noKeys, growth: adds(zcombineGrowth), undo: undoKey, run: (*executor).zcombineStore},
+			edits: noKeys, growth: stores(zcombineGrowth), undo: undoKey, run: (*executor).zcombineStore},
 		{op: OpZScore, name: "zscore", level: collectionLevel, class: classRead, least: 2, most: 2, key: zsetKey, run: (*executor).zscore},
 		{op: OpZMScore, name: "zmscore", level: collectionLevel, class: classRead, least: 2, most: unbounded, key: zsetKey, run: (*executor).zmscore},
 		{op: OpZCard, name: "zcard", level: collectionLevel, class: classRead, least: 1, most: 1, key: zsetKey,
@@ -61,7 +61,8 @@ func init() {
 		{op: OpZCombine, name: "zunion", level: collectionLevel, class: classRead, flags: combineFlags | FlagTally | FlagValues, least: 1, most: unbounded, run: (*executor).zcombined},
 		{op: OpZRandom, name: "zrandmember", level: collectionLevel, class: classRead, flags: FlagValues, least: 1, most: 1, key: zsetKey,
 			traits: seedInSeq, run: (*executor).zrandmember},
-		{op: OpZScan, name: "zscan", level: collectionLevel, class: classRead, least: 1, most: 2, key: zsetKey, run: (*executor).zscan},
+		{op: OpZScan, name: "zscan", level: collectionLevel, class: classRead, least: 1, most: 2, key: zsetKey,
+			traits: searchesElements, run: (*executor).zscan},
 	})
 }
 

@@ -34,12 +34,12 @@ func SetFrom(each func(f func(member []byte) bool)) Set {
 	return out
 }
 
-// Union is a new set with all members.
-func Union(list []Set) Set { return unionExcept(list, nil) }
+// Union returns a new set with all members. It stops early, with an incomplete result, once fits rejects the set.
+func Union(list []Set, fits func(Set) bool) Set { return unionExcept(list, nil, fits) }
 
 // unionExcept returns a new set with the members of list that none of others has.
 // A large result shares the bytes of its members with the large sets that they come from.
-func unionExcept(list, others []Set) Set {
+func unionExcept(list, others []Set, fits func(Set) bool) Set {
 	out := Set{&Content{Kind: KindSet}}
 	var queue [][]byte
 	queued := 0 // bytes
@@ -56,29 +56,29 @@ func unionExcept(list, others []Set) Set {
 					queue, queued = queue[:0], 0
 				}
 			}
-			return true
+			return out.Large == nil || fits(out)
 		})
 	}
 	out.Add(queue)
 	return out
 }
 
-// Subtract is a new set with what none of the others has.
-func Subtract(first Set, others []Set) Set {
+// Subtract returns a new set with the members of first that none of the others has. fits is as for Union.
+func Subtract(first Set, others []Set, fits func(Set) bool) Set {
 	n, all := first.Len(), first.Len()
 	for _, s := range others {
 		all += s.Len()
 	}
 	if n*(len(others)+1)/2 > all {
 		// Fewer steps, and what it is kept as is what Redis has after the same steps.
-		out := Union([]Set{first})
+		out := Union([]Set{first}, fits)
 		for _, s := range others {
 			batches(s.Members, func(members [][]byte) { out.Remove(members) })
 		}
 		return out
 	}
 	slices.SortStableFunc(others, func(a, b Set) int { return cmp.Compare(b.Len(), a.Len()) })
-	return unionExcept([]Set{first}, others)
+	return unionExcept([]Set{first}, others, fits)
 }
 
 // CountCommon returns how many names all the collections have, up to limit unless that is 0, and how many

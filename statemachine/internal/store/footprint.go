@@ -64,6 +64,13 @@ func (it *Item) Footprint() int64 {
 	return n + it.Elements()*FieldFootprint
 }
 
+// FootprintOf returns the accounted size that a key without a TTL would have with this content.
+func FootprintOf(key []byte, c collection.Content) int64 {
+	it := NewItem(key)
+	it.setContent(c)
+	return it.Footprint()
+}
+
 // Elements returns the number of elements of a large hash, set or sorted set, and otherwise an upper bound.
 func (it *Item) Elements() int64 {
 	if l, ok := it.Content().Large.(interface{ Count() int }); ok {
