@@ -51,7 +51,9 @@ type view struct {
 	rest []byte            // of the value that is being encoded
 	more collection.Walker // the same of a large collection; nil: nothing follows rest
 
-	shared int64 // see SharedViewBytes
+	owners   map[*item]*keptKey // see keptkeys.go
+	suspects []*keptKey         // whose owners the running entry has changed
+	shared   int64              // see SharedViewBytes
 
 	users    []User // as they were
 	nextUser int
@@ -75,7 +77,7 @@ type frozenDB struct {
 	any bool   // a key is encoded: "" is a key too
 
 	tree        store.Index // the keyspace's, until a flush leaves it to the view
-	oldKeys     *btree.BTreeG[store.Record]
+	oldKeys     *btree.BTreeG[*keptKey]
 	flushedCost int64
 }
 
@@ -85,7 +87,7 @@ func (s *state) freezeDatabases() (list []*frozenDB) {
 		if ks.Number() == 0 || ks.Keys().Len() > 0 || ks.Swapped() != 0 {
 			list = append(list, &frozenDB{
 				number: DB(ks.Number()), swapped: ks.Swapped(), count: ks.Keys().Len(), tree: ks.Keys(),
-				oldKeys: btree.NewBTreeGOptions(func(a, b store.Record) bool { return a.Key < b.Key }, btree.Options{NoLocks: true}),
+				oldKeys: btree.NewBTreeGOptions(func(a, b *keptKey) bool { return a.Key < b.Key }, btree.Options{NoLocks: true}),
 			})
 		}
 	}
@@ -140,7 +142,7 @@ const skipCost = 16
 // concerns this node only. It holds from the next Freeze on.
 func (m *Machine) LimitView(bytes int64) { m.viewLimit = bytes }
 
-// SharedViewBytes returns the size of the large collections that were changed while the frozen view
+// SharedViewBytes returns the size of the large collections and paged strings whose content changed while the frozen view
 // needed them. LimitView does not count those: the view holds anything from a few of their nodes to all.
 func (m *Machine) SharedViewBytes() int64 {
 	if m.st.view == nil {
@@ -213,24 +215,6 @@ func (m *Machine) Thaw() {
 	m.st.view, m.gone = nil, nil
 }
 
-// keepKey puts a key aside that is about to change, if the view still needs it.
-func (v *view) keepKey(ks *store.Keyspace, it *item) {
-	d := v.pending(ks)
-	if d == nil || it.Version() > uint64(v.head.applied.Index) {
-		return
-	}
-	if sharesParts(it.Content()) && it.Key() >= d.key {
-		v.shared += it.Footprint()
-	}
-	if d.any && it.Key() <= d.key {
-		return
-	}
-	r := it.Record()
-	if _, again := d.oldKeys.Set(r); !again { // again after a rollback
-		v.hold(recordCost(&r))
-	}
-}
-
 // keepSession is keepKey for a session.
 func (v *view) keepSession(e *session) {
 	if v == nil || v.err != nil || v.phase > inSessions || e.used > uint64(v.head.applied.Index) || e.id <= v.id {
@@ -246,23 +230,6 @@ func (v *view) keepAll(ks *store.Keyspace) {
 		d.flushedCost = ks.Bytes() + int64(ks.Keys().Len())*oldKeyOverhead
 		v.hold(d.flushedCost)
 	}
-}
-
-// recordCost leaves out what a large collection holds: what is held back of it are the parts that writes touch.
-func recordCost(r *store.Record) int64 {
-	n := int64(len(r.Key)) + oldKeyOverhead
-	if !sharesParts(r.Content) {
-		n += r.Bytes()
-	}
-	return n
-}
-
-// sharesParts reports whether the next version of the content may share memory with it.
-func sharesParts(c collection.Content) bool {
-	if l, ok := c.Large.(*collection.LongString); ok {
-		return l.Paged()
-	}
-	return c.Large != nil
 }
 
 func (s *session) cost() int64 { return s.bytes + oldSessionOverhead }
@@ -388,8 +355,8 @@ func (v *view) stepKeys(d *frozenDB, dst []byte, limit int) (out []byte, done bo
 				return
 			}
 			d.oldKeys.PopMin()
-			v.bytes -= recordCost(&r)
-			emit(r)
+			v.drop(r)
+			emit(r.Record)
 		}
 	}
 	value()

@@ -18,7 +18,10 @@ func (l listener) BeforeFlush(ks *store.Keyspace) {
 
 func (l listener) Created(key xxh3.Uint128) { l.s.born(key) }
 
-func (l listener) Touched(it *item) { l.s.touched(it) }
+func (l listener) Touched(it *item) {
+	l.s.view.stored(it)
+	l.s.touched(it)
+}
 
 func (l listener) Used(it *item) {
 	t := l.s.tracking

@@ -77,6 +77,7 @@ func (m *Machine) Apply(e raft.Entry, dst []byte) []byte {
 		m.advance(e)
 		m.st.sweep(removePerEntry)
 		m.serve() // the time that passed may have taken a stream away
+		m.st.view.chargeReplaced()
 		return appendOK(dst)
 	}
 	e.Data = Untagged(e.Data)
@@ -107,6 +108,7 @@ func (m *Machine) Apply(e raft.Entry, dst []byte) []byte {
 		dst = m.dispatch(&m.outer, dst)
 	}
 	m.serve()
+	m.st.view.chargeReplaced()
 	return dst
 }
 

@@ -193,6 +193,9 @@ func (m *Machine) dispatch(c *Command, dst []byte) []byte {
 	if m.admission.checked && o.class == classWrite && !m.admit(c) {
 		return appendError(dst, OutOfMemory)
 	}
+	if s.view != nil && o.class == classWrite {
+		s.view.beforeEdit(s, o.edits(c))
+	}
 	if m.usage != nil {
 		s.track(m.trackingFor(c.Op))
 		defer s.track(tracking{})

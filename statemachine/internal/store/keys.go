@@ -128,6 +128,13 @@ func (s *Store) Append(it *Item, added []byte) {
 	s.listener.Changed(it, "append", OfStrings)
 }
 
+// SplitIntoPages converts a long string to the form that patches share. Its content and version stay the same.
+func (s *Store) SplitIntoPages(it *Item) {
+	s.account(it, -1)
+	it.setContent(it.Content().Patched(0, nil))
+	s.account(it, 1)
+}
+
 // ByteRange is a half-open range of a string.
 type ByteRange struct{ From, End int }
 
