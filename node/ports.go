@@ -68,6 +68,9 @@ type Ran struct {
 	Entry []byte
 	// Result is the client's if there is no Entry, because the script changed nothing.
 	Result []byte
+	// Prepare, instead of Entry and Result, is a command that must be applied before the script runs again:
+	// it makes room in a cache. Only the first script of a run may have one, and the run ends with it.
+	Prepare []byte
 	// Panic is set if the script panicked. Entry or Result then has its error reply.
 	Panic *Panic
 	// Damaged means that the script may have left the Machine changed. Nothing of its run is used: the

@@ -152,12 +152,27 @@ func (r *Replica) onScripts(run *scriptRun) {
 		return // given up meanwhile: whoever waited for them knows
 	}
 	s.running = nil
-	if !run.void.Load() && r.core.Last() == run.base {
-		r.proposeScripts(run)
-	} else {
+	switch {
+	case run.void.Load() || r.core.Last() != run.base:
 		r.runAgain(run.ops)
+	case len(run.ran) == 0 || run.ran[0].Prepare == nil:
+		r.proposeScripts(run)
+	case r.prepareScript(run):
+		return // the log stays closed, or other writes could take the memory that was freed
 	}
 	r.openLog()
+}
+
+// prepareScript proposes the command that the first script of a run needs, and reports whether the scripts wait for it.
+func (r *Replica) prepareScript(run *scriptRun) bool {
+	command := run.ran[0].Prepare
+	if _, err := r.proposeScript(command, run.at); err != nil {
+		r.refuseRun(run, 0, err)
+		return false
+	}
+	r.unwritten += len(command)
+	r.runAgain(run.ops)
+	return true
 }
 
 // runAgain lets scripts wait that were taken for a run.

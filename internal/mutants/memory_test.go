@@ -20,6 +20,24 @@ var memoryMutants = []mutant{
 	{"the view keeps the old state", "a restore releases the old state", "statemachine/restore.go", []edit{
 		{"m.st, m.over, m.err = s, nil, nil", "m.st, m.err = s, nil"},
 	}, []string{"statemachine TestRestoreReleasesTheOldState"}},
+	{"a deferred XACK assumes its group", "no committed entry makes Apply panic", "statemachine/groups.go", []edit{
+		{"	if !known {\n		return 0, false\n	}\n	before := len(d.Names)\n", "	_ = known\n	before := len(d.Names)\n"},
+	}, []string{"statemachine TestExploreOperations"}},
+	{"a write evicts its own keys", "a command never evicts keys that it names", "statemachine/eviction.go", []edit{
+		{" && !spared[v.it]", ""},
+	}, []string{"statemachine TestWriteNeverEvictsItsKeys"}},
+	{"STORE is charged its sources", "a STORE command is charged its result", "statemachine/growth.go", []edit{
+		{"rule.computed = true", "rule.computed = false"},
+	}, []string{"statemachine TestStoreIsChargedItsResult"}},
+	{"a cache refuses a transaction", "a cache evicts before a transaction", "statemachine/block.go", []edit{
+		{"if m.reclaimForRetry(c) {", "if false {"},
+	}, []string{"statemachine TestCacheEvictsBeforeATransaction"}},
+	{"removals at the end search freely", "searches in a transaction are bounded", "statemachine/block.go", []edit{
+		{"m.maySearchTooMuch(commands[n:])", "false"},
+	}, []string{"statemachine TestRepeatedSearchesCountAgainstRequestElements"}},
+	{"a view is charged shared values", "renewing TTLs aborts no snapshot", "statemachine/keptkeys.go", []edit{
+		{"k.owner == nil || k.heldBy(k.owner)", "k.owner == nil"},
+	}, []string{"statemachine TestViewIsChargedOnlyWhatItAloneHolds"}},
 	{"eviction ignores the version", "a key written since it was picked stays", "statemachine/eviction.go", []edit{
 		{" && ks.VersionOf(it) == binary.BigEndian.Uint64(condition[2:])", ""},
 	}, []string{"statemachine TestEvictionRechecksItsVictims"}},

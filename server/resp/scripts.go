@@ -83,6 +83,7 @@ func (s *Scripts) Run(now raft.Time, requests [][]byte, stop func() bool) (at ra
 	}
 	view.Limit(env.Sizes().Command) // a larger entry might find no room in a frame to the followers
 	view.AllowInPlace()
+	view.AllowEviction()
 	began, size := time.Now(), 0
 	defer s.running.Store(false)
 	for i, b := range requests {
@@ -97,6 +98,9 @@ func (s *Scripts) Run(now raft.Time, requests [][]byte, stop func() bool) (at ra
 			return view.Time(), append(ran, r) // without calling stop, which serves reads
 		}
 		if r.Entry == nil && r.Result == nil {
+			if eviction := view.Eviction(); eviction != nil {
+				ran = append(ran, node.Ran{Prepare: eviction})
+			}
 			break // it needs a new view
 		}
 		ran = append(ran, r)

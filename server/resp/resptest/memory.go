@@ -151,6 +151,10 @@ func (m *Memory) run(r node.Request) node.Reply {
 		rep.Result = m.machine.Query(r.Data, nil)
 	case m.scripts != nil && m.scripts.IsScript(r.Data):
 		at, ran := m.scripts.Run(m.now(), [][]byte{r.Data}, func() bool { return false })
+		for ran[0].Prepare != nil {
+			m.apply(ran[0].Prepare, at)
+			at, ran = m.scripts.Run(m.now(), [][]byte{r.Data}, func() bool { return false })
+		}
 		if rep.Result = ran[0].Result; ran[0].Entry != nil {
 			rep.Result = m.apply(ran[0].Entry, at)
 		}
