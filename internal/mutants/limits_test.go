@@ -3,7 +3,7 @@ package mutants
 // Limits, rollback and the cost of commands.
 var limitMutants = []mutant{
 	{"a refused transaction keeps its writes", "a limit never splits a transaction or script", "statemachine/block.go", []edit{
-		{"s.rollback()\n		return", "s.commit()\n		return"},
+		{"s.rollback()\n		if m.reclaimForRetry", "s.commit()\n		if m.reclaimForRetry"},
 	}, []string{"statemachine TestRefusedTransactionLeavesNoTrace"}},
 	{"a script survives a refusal", "a limit never splits a transaction or script", "statemachine/view.go", []edit{
 		{"v.m.refused != \"\" && c.Flags&i.optional == 0", "v.m.refused != \"\" && c.Flags&i.optional != 0"},

@@ -41,8 +41,8 @@ var memoryMutants = []mutant{
 	{"eviction ignores the version", "a key written since it was picked stays", "statemachine/eviction.go", []edit{
 		{" && ks.VersionOf(it) == binary.BigEndian.Uint64(condition[2:])", ""},
 	}, []string{"statemachine TestEvictionRechecksItsVictims"}},
-	{"keys are evicted inside a transaction", "a transaction sees no key vanish", "statemachine/admission.go", []edit{
-		{" && !s.InTransaction()", ""},
+	{"keys are evicted inside a transaction", "a transaction sees no key vanish", "statemachine/reclaim.go", []edit{
+		{"NoEviction || s.Revocable()", "NoEviction || s.below != nil"},
 	}, []string{"statemachine TestWritesThatOutrunTheLeaderEvict"}},
 	{"an absent member raises the capacity", "the smallest member can always rejoin", "cmd/raftkv/internal/daemon/datalimit.go", []edit{
 		{"all && capacity > now.Capacity", "capacity > now.Capacity"},

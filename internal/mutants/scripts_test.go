@@ -42,7 +42,7 @@ var scriptMutants = []mutant{
 	{"scripts run before all is applied", "scripts see all that was proposed before them", "node/scripts.go", []edit{
 		{"	if r.applied != last.Index || r.returns", "	if r.returns"},
 		{"base: last, now", "base: raft.EntryID{Term: last.Term, Index: r.applied}, now"},
-		{"!run.void.Load() && r.core.Last() == run.base", "!run.void.Load()"},
+		{"run.void.Load() || r.core.Last() != run.base", "run.void.Load()"},
 		{"			assert(id.Index == last.Index+1, \"what a script did stands at %v, behind %v\", id, last)\n", ""},
 	}, []string{"node TestScriptsInPipelines", replicas}},
 	{"what a script did is sent again", "only the script is run again", "node/scripts.go", []edit{
