@@ -62,7 +62,7 @@ type Node struct {
 type Cluster struct {
 	// Voters are the initial members; use the same list on every node. After bootstrap, the membership and the advertised
 	// addresses are stored in the log, but an address that you change here overrides the log. A joining node contacts
-	// these nodes.
+	// these nodes. With auto_join these are also the names that may join, and edits apply without a reload.
 	Voters []Voter `key:"voters"`
 	// Join makes a node with an empty data directory wait to be added to a running cluster as a learner, instead of
 	// bootstrapping a new cluster.

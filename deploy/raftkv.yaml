@@ -202,18 +202,18 @@ raft:
   # to 16GiB.
   uncommitted_bytes: 64MiB
   # retained_bytes is the maximum size of the log in memory. Above three quarters of it, writes are
-  # throttled until a snapshot completes, so a higher value speeds up loading a large data set. At
-  # least uncommitted_bytes and twice snapshot.log_bytes. It is raised to four times
+  # throttled. From 64MiB on, applied entries leave memory; below that they stay until a snapshot
+  # covers them. At least uncommitted_bytes and twice snapshot.log_bytes. It is raised to four times
   # limits.command_bytes if lower. Default 1GiB. From 1MiB to 256GiB.
   retained_bytes: 1GiB
 
 # snapshot configures snapshots and log compaction.
 snapshot:
   # log_bytes is the log size that triggers a snapshot. It grows to twice the size of the last
-  # snapshot (half that snapshot's size once half of log_entries is reached), up to half of
-  # raft.retained_bytes. From 128MiB on, the current size of the data counts too, and nodes start up
-  # to a quarter earlier so that their snapshots don't coincide. Default 128MiB. From 64KiB to
-  # 64GiB.
+  # snapshot, up to half of raft.retained_bytes or that snapshot's size, whichever is more; for
+  # small entries, to half its size. From 128MiB on, the current size of the data counts too, and
+  # nodes start up to a quarter earlier so that their snapshots don't coincide. Default 128MiB. From
+  # 64KiB to 64GiB.
   log_bytes: 128MiB
   # log_entries is the number of entries that triggers a snapshot. For a large state it grows in
   # proportion to log_bytes. Must exceed keep_entries. Default 1000000. From 10 to 1000000000.
@@ -224,8 +224,8 @@ snapshot:
   # step_bytes is roughly how much is encoded between applying entries. Lower values reduce request
   # latency; higher ones finish the snapshot sooner. Default 256KiB. From 4KiB to 64MiB.
   step_bytes: 256KiB
-  # overlay_bytes is how much may be written during a snapshot before the snapshot is aborted.
-  # Default 512MiB. From 1MiB to 64GiB.
+  # overlay_bytes is how much memory a snapshot may hold for keys that are written meanwhile. Writes
+  # slow down to stay below it. Default 512MiB. From 1MiB to 64GiB.
   overlay_bytes: 512MiB
   # freeze_timeout is how long a snapshot may take before it is aborted. Default 10m. From 1s to
   # 24h.
