@@ -250,7 +250,7 @@ func (x *exchange) run(kind node.Kind, cmd statemachine.Command) (statemachine.R
 	cancel()
 	reply := node.Reply{Outcome: node.NotApplied, Err: err}
 	if err == nil {
-		// The node answers within limits.request_timeout, whatever becomes of it. Nobody
+		// The node always answers: within limits.request_timeout, or when a slow applier gets there. Nobody
 		// else knows the outcome, so the wait doesn't end with a client that has gone.
 		select {
 		case reply = <-sink.reply:

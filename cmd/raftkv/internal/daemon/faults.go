@@ -4,6 +4,9 @@ package daemon
 
 import (
 	"bytes"
+	"context"
+	"os"
+	"time"
 
 	"github.com/raftkv/raftkv/internal/backup"
 	"github.com/raftkv/raftkv/node"
@@ -20,6 +23,7 @@ import (
 //	fault-panic@NAME     its loop panics when it proposes it
 //	fault-poison         it panics when it applies it, on every node, and so do commands that replay the log
 //	fault-read           it panics when it evaluates this read
+//	fault-wait:PATH      this read takes until the file exists
 func faulty(c *node.Config, m node.Machine) node.Machine {
 	check, stall, fall := c.Check, []byte("fault-stall@"+c.Name), []byte("fault-panic@"+c.Name)
 	c.Check = func(cmd []byte) error {
@@ -51,6 +55,9 @@ func (m *faultyMachine) Apply(e raft.Entry, dst []byte) []byte {
 func (m *faultyMachine) Query(cmd, dst []byte) []byte {
 	if bytes.Contains(cmd, []byte("fault-read")) {
 		panic("fault-read")
+	}
+	if _, path, ok := bytes.Cut(cmd, []byte("fault-wait:")); ok {
+		poll(context.Background(), time.Hour, func() bool { _, err := os.Stat(string(path)); return err == nil })
 	}
 	return m.Machine.Query(cmd, dst)
 }
