@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/config"
 )
 
-func TestConfigCheckExplainsAnUnchosenMode(t *testing.T) {
+func TestUnchosenModeIsExplainedOnce(t *testing.T) {
 	for yaml, want := range map[string]int{"": 1, "redis: {standalone: true}": 0, "redis: {standalone: false}": 0, "redis: {follower: moved}": 0} {
 		file := filepath.Join(t.TempDir(), "node.yaml")
 		if err := os.WriteFile(file, append(devYAML(0, config.Example().Cluster.Voters, false), yaml...), 0o600); err != nil {
@@ -22,6 +22,10 @@ func TestConfigCheckExplainsAnUnchosenMode(t *testing.T) {
 		}
 		if _, out, _ := raftkv("config", "check", file, "-o", "json"); strings.Count(out, "redis.standalone is not set") != want {
 			t.Errorf("%q: want %d notes in\n%s", yaml, want, out)
+		}
+		log, err := process(t, "chatty", "serve", "--config", file).CombinedOutput()
+		if got := strings.Count(string(log), "redis.standalone is not set"); err != nil || got != want {
+			t.Errorf("%q: %v; %d notes in the log, want %d", yaml, err, got, want)
 		}
 	}
 }
