@@ -54,6 +54,8 @@ const (
 
 	// LuaServerLevel allows function libraries whose top-level code needs Valkey's table server or version 7.4.
 	LuaServerLevel = 6
+
+	manyScriptsLevel = 6 // only memory bounds the scripts of SCRIPT LOAD
 )
 
 func init() {

@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"cmp"
 	"crypto/sha1"
 	"encoding/binary"
 	"encoding/hex"
@@ -25,9 +26,11 @@ type Script struct {
 
 // Bounds of scripts. They are constants of the format.
 const (
-	maxScripts      = 1000
+	maxScripts      = 1000    // from manyScriptsLevel on, only of the spare ones
 	maxScriptBytes  = 1 << 20 // of one source
 	maxScriptsBytes = 8 << 20 // of all sources: each node keeps them in memory
+	// Each script beyond maxScripts counts as this many more bytes. That also bounds the time to copy the list.
+	scriptOverhead = 512
 )
 
 func init() {
@@ -57,11 +60,9 @@ func (s *state) script(sha string) (at int, found bool) {
 }
 
 // loadScript keeps a script and answers its SHA1. One that is there stays as it is,
-// unless it was spare and shall stay from now on. The list is never changed in place:
-// frozen views hold on to the old one.
+// unless it was spare and shall stay from now on.
 func (ex *executor) loadScript(c *Command, _ *item, dst []byte) []byte {
 	s, source := ex.st, c.Args[0]
-	s.saveScripts()
 	h := sha1.Sum(source)
 	x := Script{SHA: hex.EncodeToString(h[:]), Version: uint64(s.Applied.Index), Spare: c.Flags&FlagSpare != 0}
 	at, found := s.script(x.SHA)
@@ -70,65 +71,87 @@ func (ex *executor) loadScript(c *Command, _ *item, dst []byte) []byte {
 		return appendBytes(dst, x.SHA)
 	case found:
 		x.Source = s.scripts[at].Source
-		s.scripts = slices.Clone(s.scripts)
-		s.lasting.Sub(s.scripts[at].sum())
-		s.scripts[at] = x
+		s.addScript(x, []Script{s.scripts[at]})
+		return appendBytes(dst, x.SHA)
 	case len(source) > maxScriptBytes:
 		return ex.refuse(dst, "ERR script of %d bytes, at most %d", len(source), maxScriptBytes)
-	case !s.makeRoom(len(source)):
+	}
+	x.Source = string(source)
+	evicted, fits := s.scriptsToEvict(x)
+	switch {
+	case fits:
+		s.addScript(x, evicted)
+		return appendBytes(dst, x.SHA)
+	case s.level < manyScriptsLevel:
 		return ex.refuse(dst, "ERR %d scripts with %d bytes are loaded, at most %d with %d; SCRIPT FLUSH removes them",
 			len(s.scripts), s.scriptBytes, maxScripts, maxScriptsBytes)
-	default:
-		x.Source = string(source)
-		at, _ = s.script(x.SHA)
-		s.scripts = slices.Insert(slices.Clone(s.scripts), at, x)
-		s.scriptBytes += len(source)
 	}
-	s.lasting.Add(x.sum())
-	return appendBytes(dst, x.SHA)
+	return ex.refuse(dst, "ERR the script cache of %d bytes is full: %d scripts with %d bytes are loaded; SCRIPT FLUSH removes them",
+		maxScriptsBytes, len(s.scripts), s.scriptBytes)
 }
 
-// saveScripts lets a rollback restore the script cache.
-func (s *state) saveScripts() {
-	save(s, &s.scripts)
-	save(s, &s.scriptBytes)
-	save(s, &s.lasting)
-}
-
-// makeRoom forgets the oldest spare scripts until one more of so many bytes fits. It
-// forgets none if that would not do.
-func (s *state) makeRoom(bytes int) bool {
-	if len(s.scripts) < maxScripts && s.scriptBytes+bytes <= maxScriptsBytes {
-		return true
+// scriptsToEvict returns the oldest spare scripts that must go for x to fit. fits is false if all of them would not do.
+func (s *state) scriptsToEvict(x Script) (evicted []Script, fits bool) {
+	count, bytes := len(s.scripts)+1, s.scriptBytes+len(x.Source)
+	if count <= maxScripts && bytes <= maxScriptsBytes {
+		return nil, true
 	}
-	var spare []uint64 // versions; two may be of one entry
-	count, size := len(s.scripts), s.scriptBytes
+	var spare []Script
 	for i := range s.scripts {
-		if x := &s.scripts[i]; x.Spare {
-			spare = append(spare, x.Version)
-			count--
-			size -= len(x.Source)
+		if s.scripts[i].Spare {
+			spare = append(spare, s.scripts[i])
 		}
 	}
-	if count >= maxScripts || size+bytes > maxScriptsBytes {
-		return false
+	slices.SortStableFunc(spare, func(a, b Script) int { return cmp.Compare(a.Version, b.Version) })
+	for n := 0; ; n++ {
+		beyond := max(count-n-maxScripts, 0)
+		tooMany := beyond > 0
+		if s.level >= manyScriptsLevel {
+			tooMany = x.Spare && len(spare)-n >= maxScripts
+		}
+		if !tooMany && bytes+beyond*scriptOverhead <= maxScriptsBytes {
+			return slices.Clone(spare[:n]), true
+		}
+		if n == len(spare) {
+			return nil, false
+		}
+		bytes -= len(spare[n].Source)
 	}
-	slices.Sort(spare)
-	kept := slices.Clone(s.scripts)
-	for len(kept) >= maxScripts || s.scriptBytes+bytes > maxScriptsBytes {
-		at := slices.IndexFunc(kept, func(x Script) bool { return x.Spare && x.Version == spare[0] })
-		spare = spare[1:]
-		s.lasting.Sub(kept[at].sum())
-		s.scriptBytes -= len(kept[at].Source)
-		kept = slices.Delete(kept, at, at+1)
+}
+
+// addScript adds x to the cache in place of other scripts. A rollback reverses the change instead of keeping
+// the old list, of which a transaction would otherwise hold one copy per script that it loads.
+func (s *state) addScript(x Script, removed []Script) {
+	save(s, &s.scriptBytes)
+	save(s, &s.lasting)
+	s.OnUndo(func() { s.replaceScripts([]Script{x}, removed) })
+	s.replaceScripts(removed, []Script{x})
+	for i := range removed {
+		s.lasting.Sub(removed[i].sum())
+		s.scriptBytes -= len(removed[i].Source)
 	}
-	s.scripts = kept
-	return true
+	s.lasting.Add(x.sum())
+	s.scriptBytes += len(x.Source)
+}
+
+// replaceScripts changes a copy of the list: frozen views and overlays share the old one.
+func (s *state) replaceScripts(removed, added []Script) {
+	s.scripts = append(make([]Script, 0, len(s.scripts)+len(added)), s.scripts...)
+	for i := range removed {
+		at, _ := s.script(removed[i].SHA)
+		s.scripts = slices.Delete(s.scripts, at, at+1)
+	}
+	for _, x := range added {
+		at, _ := s.script(x.SHA)
+		s.scripts = slices.Insert(s.scripts, at, x)
+	}
 }
 
 func (ex *executor) flushScripts(_ *Command, _ *item, dst []byte) []byte {
 	s := ex.st
-	s.saveScripts()
+	save(s, &s.scripts)
+	save(s, &s.scriptBytes)
+	save(s, &s.lasting)
 	for i := range s.scripts {
 		s.lasting.Sub(s.scripts[i].sum())
 	}
@@ -174,7 +197,11 @@ func (v *view) stepScripts(dst []byte, limit int) []byte {
 
 // scripts reads the scripts, whose names ascend.
 func (r *source) scripts(s *state) {
-	for range r.Bounded(maxScripts, "number of scripts") {
+	most := maxScripts
+	if s.level >= manyScriptsLevel {
+		most += maxScriptsBytes / scriptOverhead
+	}
+	for range r.Bounded(uint64(most), "number of scripts") {
 		x := Script{Source: string(r.Bytes(int(r.Bounded(maxScriptBytes, "length of a script"))))}
 		spare := r.Fixed(1)[0]
 		x.Spare, x.Version = spare == 1, r.Uvarint()

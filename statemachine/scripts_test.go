@@ -129,3 +129,42 @@ func TestFrozenScripts(t *testing.T) {
 		t.Errorf("%d scripts, %v", len(same.m.st.scripts), err)
 	}
 }
+
+func TestLoadedScriptsAreBoundedByMemory(t *testing.T) {
+	load := func(r *rig, source string, flags ...Flags) bool {
+		return r.quick(cmd(OpScriptLoad, source).with(0, flags...))[0] != '-'
+	}
+	fill := func(r *rig) (n int) {
+		for load(r, fmt.Sprintf("%1536d", n)) {
+			n++
+		}
+		return n
+	}
+	if n := fill(rigAt(t, 5)); n != 1000 {
+		t.Errorf("level 5 loads %d scripts", n)
+	}
+	r := levelled(t)
+	if n := fill(r); n != 1000+(8<<20-1000*1536)/2048 {
+		t.Errorf("%d scripts are loaded", n)
+	}
+	r.reload()
+	r.m.st.check(t)
+
+	// EVAL with generated sources must not fill the cache.
+	r.do(cmd(OpScriptFlush))
+	load(r, "kept")
+	for i := range maxScripts + 5 {
+		load(r, fmt.Sprint(i), FlagSpare)
+	}
+	if n := len(r.m.st.scripts); n != maxScripts+1 {
+		t.Errorf("%d scripts are kept", n)
+	}
+
+	before := fmt.Sprint(r.m.st.scripts, r.m.st.scriptBytes)
+	r.do(block(OpBlock, nil, cmd(OpScriptLoad, "new"), cmd(OpScriptLoad, "evicts").with(0, FlagSpare), cmd(OpScriptLoad, "500"),
+		cmd(OpScriptFlush), cmd(OpScriptLoad, "later"), cmd(OpScriptLoad, strings.Repeat("-", maxScriptBytes+1))))
+	if fmt.Sprint(r.m.st.scripts, r.m.st.scriptBytes) != before {
+		t.Error("a transaction that was rolled back changed the cache")
+	}
+	r.m.st.check(t)
+}
