@@ -24,7 +24,8 @@ node:
 cluster:
   # voters are the initial members; use the same list on every node. After bootstrap, the membership
   # and the advertised addresses are stored in the log, but an address that you change here
-  # overrides the log. A joining node contacts these nodes.
+  # overrides the log. A joining node contacts these nodes. With auto_join these are also the names
+  # that may join, and edits apply without a reload.
   # - name is its node.name.
   # - peer is its address for other nodes.
   # - client is its address for Redis clients.
