@@ -51,9 +51,10 @@ func (r *Replica) logIsLong() bool {
 	return r.cfg.LongLogLevel != 0 && r.level.inForce >= r.cfg.LongLogLevel
 }
 
-// releaseLog drops from memory what the store can read back.
+// releaseLog drops from memory what the store can read back. A follower whose log is above
+// the limit keeps its entries instead, so that it stops taking more when its memory is full.
 func (r *Replica) releaseLog() {
-	if !r.logIsLong() {
+	if !r.logIsLong() || !r.leads() && r.logBytes() > r.logLimit() {
 		return
 	}
 	through := min(r.long.driver.Sealed(), r.applied)

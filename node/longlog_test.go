@@ -146,3 +146,13 @@ func TestWritesWaitForTheSnapshotInsteadOfAbortingIt(t *testing.T) {
 		t.Errorf("the view held up to %d bytes of %d; still frozen: %t", m.peak, viewLimit, a.Freezing())
 	}
 }
+
+func TestFollowerWithoutSnapshotsStopsAtTheLimit(t *testing.T) {
+	c, h := longCluster(t)
+	broken := c.host(3)
+	broken.badSave = true
+	c.write(h, "saw ", 6*longState)
+	if have, most := broken.r.logBytes(), broken.r.logLimit()+2*broken.cfg.Raft.MaxRetainedBytes; have > most {
+		t.Errorf("a log of %d bytes, want at most %d", have, most)
+	}
+}

@@ -81,8 +81,14 @@ func (r *Replica) freeBytes() int64 {
 	return int64(r.free.Bytes) - int64(r.metrics.WriteBytes.Load()-r.freeAt)*3/2
 }
 
-// snapshotSpace estimates the size of a new snapshot file.
-func (r *Replica) snapshotSpace() int64 { return int64(r.snap.dataBytes + r.snap.dataBytes/8) }
+// snapshotSpace estimates the size of a new snapshot file. With small keys, their headers are a large part of it.
+func (r *Replica) snapshotSpace() int64 {
+	p, factor := &r.snap, 1.125
+	if p.frozenData >= minReclaim {
+		factor = max(factor, float64(p.bytes)/float64(p.frozenData))
+	}
+	return int64(float64(p.dataBytes) * factor)
+}
 
 // diskIsTight reports whether space would be low by the time that one more snapshot is written.
 func (r *Replica) diskIsTight() bool {

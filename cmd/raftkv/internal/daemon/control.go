@@ -3,6 +3,7 @@ package daemon
 import (
 	"errors"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -118,7 +119,7 @@ func tuning(c config.Config) node.Tuning {
 	t.RequestTicks = max(1, int(c.Limits.RequestTimeout/c.Raft.Tick))
 	t.Priority = c.Node.Priority
 	t.ApplyBytes = int(c.Limits.ApplyBytes)
-	t.SnapshotEntries, t.SnapshotBytes = c.Snapshot.LogEntries, int(c.Snapshot.LogBytes)
+	t.SnapshotEntries, t.SnapshotBytes = c.Snapshot.LogEntries, int(min(c.Snapshot.LogBytes, math.MaxInt/8))
 	t.TrailingEntries = c.Snapshot.KeepEntries
 	t.MaxTrailingEntries = max(t.MaxTrailingEntries, t.TrailingEntries)
 	t.FreezeTicks = max(1, int(c.Snapshot.FreezeTimeout/c.Raft.Tick))

@@ -19,8 +19,8 @@ const longLogMemory = 64 << 20
 func keepsLongLog(c config.Config) bool { return c.Raft.RetainedBytes >= longLogMemory }
 
 // diskFor returns the disk space that a node needs for so much data, apart from disk.low_space_bytes:
-// two snapshots and the log between them.
-func diskFor(data int64, c config.Config) int64 { return 3*data + 2*int64(c.Snapshot.LogBytes) }
+// two snapshots, the log between them, and the log that is written during a snapshot.
+func diskFor(data int64, c config.Config) int64 { return 4*data + 2*int64(c.Snapshot.LogBytes) }
 
 // reportFreeSpace tells the node and the store how much space there is.
 func (d *daemon) reportFreeSpace(free uint64, disk config.Disk) {
@@ -47,7 +47,7 @@ func (d *daemon) warnOfSmallDisk() {
 	have := int64(free) + d.bytesIn(LogDir) + d.bytesIn(SnapshotDir)
 	if need := diskFor(data, d.cfg) + int64(d.cfg.Disk.LowSpaceBytes); have < need {
 		d.log.Warn("the disk is too small for as much data as the memory allows; enlarge it, or set memory.maxmemory",
-			"disk", have, "needed", need, "data_that_fits", max(data-(need-have)/3, 0))
+			"disk", have, "needed", need, "data_that_fits", max(data-(need-have)/4, 0))
 	}
 }
 
