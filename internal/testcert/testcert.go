@@ -50,7 +50,7 @@ func New(t testing.TB, name string) *Authority {
 }
 
 // Issue writes a certificate for a server or client at "localhost", 127.0.0.1 and the
-// other addresses into dir, over an older one of that name.
+// other addresses or names into dir, over an older one of that name.
 func (a *Authority) Issue(t testing.TB, dir, name string, serial int64, addrs ...string) Files {
 	t.Helper()
 	return a.IssueUntil(t, time.Now().Add(24*time.Hour), dir, name, serial, addrs...)
@@ -72,7 +72,11 @@ func (a *Authority) IssueUntil(t testing.TB, end time.Time, dir, name string, se
 		DNSNames:    []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
 	}
 	for _, addr := range addrs {
-		template.IPAddresses = append(template.IPAddresses, net.ParseIP(addr))
+		if ip := net.ParseIP(addr); ip != nil {
+			template.IPAddresses = append(template.IPAddresses, ip)
+		} else {
+			template.DNSNames = append(template.DNSNames, addr)
+		}
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, &key.PublicKey, a.key)
 	if err != nil {
