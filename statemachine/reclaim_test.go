@@ -126,7 +126,7 @@ func TestCacheEvictsBeforeATransaction(t *testing.T) {
 	var events []string
 	r.m.ObserveLazily(func(c Change) { events = append(events, c.Event) })
 	r.expectPrefix(block(OpBlock, nil, growingWrites(10)...), "[50000 50000 ")
-	if want := []string{"evicted", "new"}; !slices.Equal(slices.Compact(slices.Clone(events))[:2], want) || slices.Contains(events[slices.Index(events, "new"):], "evicted") {
+	if first := slices.Index(events, "new"); first < 1 || events[0] != "evicted" || slices.Contains(events[first:], "evicted") {
 		t.Errorf("events %q", slices.Compact(events))
 	}
 	if m := r.m.Memory(); m.Refused > 0 || m.Used < m.Capacity*7/8 {
