@@ -234,7 +234,8 @@ func (l *Lock) keep() {
 	// A timer of its own, so that nothing that a renewal waits for can delay the cancellation.
 	giveUp := time.AfterFunc(time.Until(l.Expiry())-o.Grace, func() { lose(errors.New("the cluster confirmed no renewal in time")) })
 	defer giveUp.Stop()
-	for next := o.interval(); ; {
+	untilRenewal := func() time.Duration { return time.Until(l.Expiry()) - o.lifetime() + o.interval() }
+	for next := untilRenewal(); ; {
 		select {
 		case <-time.After(next):
 		case <-l.ctx.Done():
@@ -243,7 +244,7 @@ func (l *Lock) keep() {
 		switch err := l.renew(l.ctx); {
 		case err == nil:
 			giveUp.Reset(time.Until(l.Expiry()) - o.Grace)
-			next = time.Until(l.Expiry()) - o.lifetime() + o.interval()
+			next = untilRenewal()
 		case transient(err) && !errors.Is(err, errLockRemoved):
 			next = 0 // the call has paused between its attempts
 		default:
