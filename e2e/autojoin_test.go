@@ -115,6 +115,13 @@ func TestGuardedNodeJoinsButNeverBootstraps(t *testing.T) {
 		return strings.Contains(string(b), "did not appear; joining"), err
 	})
 	allVote(t, c)
+	// As if the old disk were mounted now.
+	if err := os.Rename(filepath.Join(n1.Data, "identity"), filepath.Join(t.TempDir(), "identity")); err != nil {
+		t.Fatal(err)
+	}
+	if err := n1.Ends(deadline(t), 74); err != nil {
+		t.Error(err)
+	}
 	wipe(t, c.Nodes...)
 	mustStart(t, c.Nodes...)
 	if err := n1.Ends(deadline(t), 74); err != nil {

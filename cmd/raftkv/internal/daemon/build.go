@@ -141,6 +141,7 @@ func Run(ctx context.Context, version string, cfg config.Config, log *slog.Logge
 	d.noteData()
 	d.say("reading log and snapshot")
 	warnOfHeapLimit(d.log, d.usableMemory())
+	d.exitIfDiskAppeared()
 	var pages largePages
 	endStart := startCollector(d.heapToRead(), &pages, d.usableMemory)
 	err = d.openNode()

@@ -116,6 +116,17 @@ func (d *daemon) awaitData(ctx context.Context) error {
 	}
 }
 
+// exitIfDiskAppeared ends a node that gave its disk up, if that disk has been mounted over its directory
+// since. The node would otherwise write its vote and its log among the files of the old one.
+func (d *daemon) exitIfDiskAppeared() {
+	if !d.diskLost {
+		return
+	}
+	if rec, err := identity.Read(d.cfg.Node.DataDir); errors.Is(err, fs.ErrNotExist) || err == nil && rec.Node != d.id.Node() {
+		d.endAtOnce(exit.Disk, "node.data_dir was replaced while the node ran, probably by a late mount; exiting now", "dir", d.cfg.Node.DataDir)
+	}
+}
+
 // askVoters returns the backup from which the other voters are bootstrapping, or nil, and with forLeader whether they
 // have a leader. It writes nothing: the data directory may be a bare mount point.
 func (d *daemon) askVoters(ctx context.Context, forLeader bool) (restoring *identity.Origin, hasLeader bool) {

@@ -232,6 +232,7 @@ func (d *daemon) watch(ctx context.Context) {
 	var accessWarnings []string
 	check := func() {
 		d.checkAccess(&accessWarnings)
+		d.exitIfDiskAppeared()
 		d.checkSpace()
 		d.checkRefetch()
 		d.checkProgress()

@@ -55,14 +55,16 @@ func (d *daemon) peerConfig(answer func([]byte) []byte) transport.Config {
 
 // peerAddr is where a member is dialled, and where else it may be. The log knows where members are, once they have told.
 // Of a first member, an address in the own YAML wins if somebody has changed it since the cluster's birth;
-// else it may be right again after a move back.
+// else it may be right again after a move back. An address that was edited while this node runs
+// is only the alternative, because the member may still run at the old one.
 func (d *daemon) peerAddr(m raft.Member) (addr, other string) {
 	v, listed := d.joiner.voter(m.Name)
 	born, first := d.firstVoter(m.ID)
+	atStart, _ := d.cfg.Voter(m.Name)
 	switch {
 	case !listed || !first || v.Peer == m.Peer:
 		return m.Peer, ""
-	case v.Peer == born.Peer:
+	case v.Peer == born.Peer || v.Peer != atStart.Peer:
 		return m.Peer, v.Peer
 	}
 	return v.Peer, ""
