@@ -103,7 +103,7 @@ func parseManifest(t *testing.T, text string) manifest {
 func kubeTool(t *testing.T, kubeconfig string, argv ...string) (string, error) {
 	t.Helper()
 	if _, err := exec.LookPath(argv[0]); err != nil {
-		t.Skip(argv[0] + " is missing; conda-forge has kubernetes-helm and kubernetes-client")
+		testenv.Unavailable(t, argv[0]+" is missing: .ci/run and .ci/long install it from conda-forge")
 	}
 	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "KUBECONFIG=" + kubeconfig}

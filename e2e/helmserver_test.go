@@ -122,7 +122,7 @@ func (k *controlPlane) setReady(i int, ready string) {
 // The chart and the plain manifest against Kubernetes' own validation, admission and controllers. No container runs.
 func TestChartOnAnAPIServer(t *testing.T) {
 	if !*withKubernetes {
-		t.Skip("needs the flag -kubernetes")
+		t.Skip("run by .ci/long kubernetes")
 	}
 	k := startControlPlane(t)
 	k.run("kubectl", "create", "namespace", "shop")
