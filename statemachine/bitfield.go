@@ -139,7 +139,7 @@ func (ex *executor) bitField(c *Command, _ *item, dst []byte) []byte {
 
 // bytes returns the bytes that hold the field.
 func (f Field) bytes() store.ByteRange {
-	return store.ByteRange{int(f.Offset >> 3), int((f.Offset + int64(f.Bits) + 7) >> 3)}
+	return store.ByteRange{From: int(f.Offset >> 3), End: int((f.Offset + int64(f.Bits) + 7) >> 3)}
 }
 
 // get reads the field; behind the end of the value all bits are 0.

@@ -30,7 +30,7 @@ func (ex *executor) pfadd(c *Command, it *item, dst []byte) []byte {
 		value, changed := hll.AddDense(it.Content(), c.Args[1:])
 		if changed > 0 {
 			// From cluster version 5, overwrite uses only the length of the range, to account for the copied pages.
-			ex.st.Overwrite(it, nil, value, "pfadd", store.ByteRange{0, min((changed-1)*collection.PageBytes, hll.DenseBytes)})
+			ex.st.Overwrite(it, nil, value, "pfadd", store.ByteRange{End: min((changed-1)*collection.PageBytes, hll.DenseBytes)})
 		}
 		return appendBool(dst, changed > 0)
 	}

@@ -267,7 +267,7 @@ func (ex *executor) setRange(c *Command, _ *item, dst []byte) []byte {
 		return dst
 	}
 	value := it.Content().Patched(at, part)
-	s.Overwrite(it, key, value, "setrange", store.ByteRange{at, at + len(part)})
+	s.Overwrite(it, key, value, "setrange", store.ByteRange{From: at, End: at + len(part)})
 	return appendInt(dst, value.Bytes())
 }
 
