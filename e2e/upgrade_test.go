@@ -142,6 +142,7 @@ var newState = []struct {
 	write, read []string
 	want        string
 }{
+	{6, strings.Fields("HSETEX new-hash FIELDS 1 f v"), []string{"HGET", "new-hash", "f"}, "v"},
 	{5, []string{"PFADD", "hll", "a", "b"}, []string{"PFCOUNT", "hll"}, "2"},
 	{
 		5, strings.Fields("HEXPIREAT old-hash 9000000000 FIELDS 1 f"),
