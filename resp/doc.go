@@ -6,7 +6,7 @@
 //	client  <──ReplyReader──         replies, read with limits
 //
 // It promises that bytes from outside cost no more memory than what came in: a
-// length in a header allocates nothing (docs/scenarios.md, BI-02), and everything has a limit.
+// length in a header allocates nothing (e2e/scenarios.md, BI-02), and everything has a limit.
 // The texts of protocol errors are Redis's own.
 //
 // Read Reader first: Fill reads once from the connection, Next hands out what is

@@ -78,7 +78,7 @@ func faults() []fault {
 		}},
 		{"chain to the leader", 5, func(ctx context.Context, t *torment) error {
 			// Full omission: the leader and two others form the core, each other node
-			// reaches one node of the core only (docs/scenarios.md, NP-06).
+			// reaches one node of the core only (e2e/scenarios.md, NP-06).
 			return t.cut(ctx, func(lead *Node, others []*Node) {
 				core := []*Node{lead, others[0], others[1]}
 				for i, outer := range others[2:] {

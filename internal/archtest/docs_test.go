@@ -111,7 +111,7 @@ func pages(t *testing.T) []string {
 	if err != nil || len(formats) == 0 {
 		t.Fatalf("no format pages: %v", err)
 	}
-	return append(names, formats...)
+	return append(append(names, formats...), filepath.Join(root, "e2e/scenarios.md"))
 }
 
 // Documents lead into the source: `file.go` and `file.go: function` exist, below the
@@ -264,16 +264,16 @@ func hasTest(functions map[string]bool, pattern string) bool {
 	return false
 }
 
-// scenarioID matches the number of a row of docs/scenarios.md.
+// scenarioID matches the number of a row of e2e/scenarios.md.
 var scenarioID = regexp.MustCompile(`\b(PC|PL|DE|NP|CK|OL|BI|CS|RD|MB|SN|UP|SE)-\d\d\b`)
 
-// Comments name rows of docs/scenarios.md, each of which stands there once.
+// Comments name rows of e2e/scenarios.md, each of which stands there once.
 func TestScenariosInCommentsExist(t *testing.T) {
 	rows := map[string]bool{}
-	for i, line := range lines(t, filepath.Join(root, "docs/scenarios.md")) {
+	for i, line := range lines(t, filepath.Join(root, "e2e/scenarios.md")) {
 		if id, _, found := strings.Cut(strings.TrimPrefix(line, "| "), " | "); found && scenarioID.MatchString(id) {
 			if rows[id] {
-				t.Errorf("docs/scenarios.md:%d: a second %s", i+1, id)
+				t.Errorf("e2e/scenarios.md:%d: a second %s", i+1, id)
 			}
 			rows[id] = true
 		}
@@ -283,7 +283,7 @@ func TestScenariosInCommentsExist(t *testing.T) {
 		for _, id := range scenarioID.FindAllString(src.text.String(), -1) {
 			cited++
 			if !rows[id] {
-				t.Errorf("tests of %s cite %s, which docs/scenarios.md doesn't have", dir, id)
+				t.Errorf("tests of %s cite %s, which e2e/scenarios.md doesn't have", dir, id)
 			}
 		}
 	}

@@ -107,6 +107,10 @@ A transaction or script that exceeds a limit has no effect. [limits.md](limits.m
 		{"elements and patterns processed by SORT", "-", "256 MiB", "an error"},
 		{"negative count of SRANDMEMBER, HRANDFIELD and ZRANDMEMBER", "-", "1,048,576", "an error"},
 		{"loaded scripts", "-", "8 MiB in total, 1 MiB each; each one beyond 1,000 counts 512 bytes more", "an error; scripts that EVAL added are evicted, and at most 1,000"},
+		{"a reply", "-", "256 MiB; [less with little memory](memory.md#sizing)", "an error"},
+		{"blocked commands in the cluster", "-", "100,000, 64 MiB in total", "an error"},
+		{"users", "-", "1,000, 4 MiB in total", "an error"},
+		{"function libraries", "-", "1,000, 8 MiB in total", "an error"},
 		{"COUNT of a scan", "-", fmt.Sprint(command.MaxScanCount), "capped"},
 		{"open SCAN cursors per node", "-", fmt.Sprintf("1/64 of the memory budget, at least 4 MiB; %d bytes each, plus a key", command.CursorOverhead), "the least recently used gets `ERR invalid cursor`"},
 	} {
