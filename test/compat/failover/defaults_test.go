@@ -42,10 +42,12 @@ func TestClientsWithDefaultsAtAFollower(t *testing.T) {
 	_, port, _ := net.SplitHostPort(follower)
 
 	clients := map[string]*output{
-		"valkey-glide":    spawn(t, "node", "glide.mjs", host, port),
-		"rueidis":         repeat(t, rueidisRound(t, follower)),
-		"rueidislock":     repeat(t, rueidislockRound(t, follower)),
-		"redis-commander": repeat(t, commanderRound(t, follower, host+":5080")),
+		"valkey-glide":     spawn(t, "node", "glide.mjs", host, port),
+		"Predis":           spawn(t, "php", "predis.php", "plain", "plain", follower),
+		"Predis, Sentinel": spawn(t, append([]string{"php", "predis.php", "sentinel", "sentinel", follower}, addrs...)...),
+		"rueidis":          repeat(t, rueidisRound(t, follower)),
+		"rueidislock":      repeat(t, rueidislockRound(t, follower)),
+		"redis-commander":  repeat(t, commanderRound(t, follower, host+":5080")),
 	}
 	advance(t, clients)
 	leader, _ := findRoles(t, addrs)
