@@ -54,7 +54,7 @@ func writeOn(t *testing.T, all []*line) {
 // The archive has no gap after each node was killed under load, and recovery points have the state hash that the
 // live cluster had at their index.
 func TestRecoveryPointsMatchTheLiveState(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c, dir := archiving(t, selftest.Options{YAML: small})
 	all, stop := lines(t, c, 4)
 	hashes := map[uint64]string{}
@@ -105,7 +105,7 @@ func TestRecoveryPointsMatchTheLiveState(t *testing.T) {
 }
 
 func TestRestoreToATime(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c, dir := archiving(t, selftest.Options{Voters: 1})
 	n := c.Nodes[0]
 	var written []time.Time
@@ -145,7 +145,7 @@ func TestRestoreToATime(t *testing.T) {
 
 // Writes continue while the destination is away. The gap that this leaves is reported and triggers a backup.
 func TestArchiveGapTriggersABackup(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c, dir := archiving(t, selftest.Options{Voters: 1})
 	n := c.Nodes[0]
 	do(t, n, "SET", "k", "before")

@@ -56,7 +56,7 @@ func mustStart(t *testing.T, nodes ...*selftest.Node) {
 
 // A node joins only once the leader lists it at its address. It says so meanwhile.
 func TestOnlyListedNodesJoin(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1, AutoJoin: true, YAML: patient})
 	n1 := c.Nodes[0]
 	do(t, n1, "SET", "k", "v")
@@ -80,7 +80,7 @@ func TestOnlyListedNodesJoin(t *testing.T) {
 
 // After a quorum loss nothing happens until the operator has chosen. From then on the empty nodes join by themselves.
 func TestEmptyMajorityWaitsForTheOperator(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{AutoJoin: true, YAML: patient})
 	n3 := c.Nodes[2]
 	do(t, n3, "SET", "k", "v")
@@ -100,7 +100,7 @@ func TestEmptyMajorityWaitsForTheOperator(t *testing.T) {
 
 // A node with a guard file waits for its disk and then joins. Without a cluster to join, it never bootstraps one.
 func TestGuardedNodeJoinsButNeverBootstraps(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := prepare(t, selftest.Options{Bin: withFaults(t), AutoJoin: true})
 	n1 := c.Nodes[0]
 	editConfig(t, n1, "node:\n", "node:\n  guard_file: "+filepath.Join(t.TempDir(), "guard")+"\n")
@@ -140,7 +140,7 @@ func prefer(t *testing.T, n *selftest.Node) {
 
 // The layout "Three zones" of docs/layouts.md, with the leader in the distant zone at first.
 func TestLeaderMovesToThePreferredZone(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c, links := linked(t, selftest.Options{YAML: patient})
 	far := leader(t, c)
 	near := others(c, far)
@@ -178,7 +178,7 @@ func TestLeaderMovesToThePreferredZone(t *testing.T) {
 
 // The layout "A learner at a standby site" of docs/layouts.md.
 func TestStandbyLearnerTakesOverALostSite(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{AutoJoin: true, YAML: patient})
 	site := slices.Clone(c.Nodes)
 	standby, err := c.Add()
@@ -216,7 +216,7 @@ func TestStandbyLearnerTakesOverALostSite(t *testing.T) {
 }
 
 func TestMemberAddPromotes(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1, YAML: small})
 	fill(t, c.Nodes[0], "k", 300)
 	n2, err := c.Add()

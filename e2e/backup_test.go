@@ -96,7 +96,7 @@ func succeed(t *testing.T, args ...string) string {
 // A backup has every write that was acknowledged before it, and none that nobody sent, while
 // clients write and nodes die, those that make it too.
 func TestBackupUnderLoad(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{})
 	all, stop := lines(t, c, 4)
 	at := "--endpoints=" + strings.Join(c.Endpoints(), ",")
@@ -136,7 +136,7 @@ func TestBackupUnderLoad(t *testing.T) {
 
 // A node that stands still in the middle of its backup is left, and another one makes it.
 func TestBackupOfPausedNode(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: calm})
 	at := "--endpoints=" + strings.Join(c.Endpoints(), ",")
 	noise := rand.NewChaCha8([32]byte{})
@@ -186,7 +186,7 @@ func TestBackupOfPausedNode(t *testing.T) {
 
 // Without a majority there is no backup that has all, and the command says so; --stale takes what a node has.
 func TestBackupWithoutLeader(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{})
 	n := leader(t, c)
 	do(t, n, "SET", "k", "v")

@@ -39,7 +39,7 @@ func untilOutput(t *testing.T, args []string, ok func(code int, out string) bool
 
 // The exit codes of the commands, through the real binary against real nodes.
 func TestCommandExitCodes(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: calm + "limits: {request_timeout: 1s}\n"})
 	at := "--endpoints=" + strings.Join(c.Endpoints(), ",")
 	binaryValue := filepath.Join(t.TempDir(), "value")

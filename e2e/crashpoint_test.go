@@ -122,7 +122,7 @@ func TestCrashPoints(t *testing.T) {
 
 // The sweep can go red: a key that was acknowledged and is not there is found.
 func TestSweepFindsLoss(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1, YAML: quick})
 	n := c.Nodes[0]
 	var a acker

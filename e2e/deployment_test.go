@@ -18,7 +18,7 @@ import (
 
 // The steps of "Locked out" in docs/operations.md.
 func TestRecoveryUserRestoresAccess(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: patient})
 	n := follower(t, c)
 	do(t, n, "ACL", "SETUSER", "default", ">forgotten")
@@ -60,7 +60,7 @@ func TestRecoveryUserRestoresAccess(t *testing.T) {
 }
 
 func TestProbesWorkWithMutualTLS(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	ca := testcert.New(t, "ca")
 	f := ca.Issue(t, t.TempDir(), "n1", 1)
 	probes := host() + ":16482"
@@ -88,7 +88,7 @@ func TestProbesWorkWithMutualTLS(t *testing.T) {
 
 // Replacing a node by hand, without cluster.auto_join: here the node that bootstrapped the cluster.
 func TestLearnerDoesNotCountAsAVoter(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{})
 	n := c.Nodes[0]
 	n.Kill()

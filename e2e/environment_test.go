@@ -78,7 +78,7 @@ func listing(t *testing.T, dir string) string {
 // BI-10: paths that are something else than what is asked for. Each is refused by its name, and
 // nothing is made or changed; only a symbolic link to a directory is as good as one.
 func TestWrongPaths(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	for _, tc := range []struct {
 		name  string
 		code  int

@@ -17,7 +17,7 @@ import (
 // BI-09, PC-19: a wrong configuration ends with 78, and says everything that is
 // wrong at once, each with file and line.
 func TestWrongConfiguration(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := prepare(t, selftest.Options{Voters: 1, YAML: "raft: {tick: 10, election_ticks: 1}\nno_such_section: 1\nlog: {level: loud}\n"})
 	n := c.Nodes[0]
 	ends(t, n, 78, "no_such_section")
@@ -39,7 +39,7 @@ func TestWrongConfiguration(t *testing.T) {
 // An address that is not one of this machine may come later, with its interface: the node says
 // that it waits, and stops in order when it is asked to.
 func TestAddressOfAnotherMachine(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := prepare(t, selftest.Options{Voters: 1, YAML: "redis: {listen: \"192.0.2.1:5001\"}\n"})
 	n := c.Nodes[0]
 	if err := n.Start(); err != nil {
@@ -66,7 +66,7 @@ func TestOpenToOthersIsRefused(t *testing.T) {
 		{"identity", "identity", 0o644, "chmod 600"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			bothTiers(t)
+			parallel(t)
 			c := start(t, selftest.Options{Voters: 1})
 			n := c.Nodes[0]
 			n.Kill()
@@ -168,7 +168,7 @@ func own(t *testing.T, path string, user int) {
 
 // DE-14, PC-10: an identity file with a flipped byte is damaged data: 65.
 func TestDamagedIdentity(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1})
 	n := c.Nodes[0]
 	n.Kill()
@@ -186,7 +186,7 @@ func TestDamagedIdentity(t *testing.T) {
 
 // DE-14: with both meta pages of the log store gone nothing can be believed.
 func TestBothMetaPagesDamaged(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1})
 	n := c.Nodes[0]
 	n.Kill()
@@ -211,7 +211,7 @@ func TestBothMetaPagesDamaged(t *testing.T) {
 
 // Nodes that would found different clusters end with 69 and say what differs.
 func TestOtherListOfVoters(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := prepare(t, selftest.Options{})
 	odd := c.Nodes[2]
 	b, err := os.ReadFile(odd.Config)
@@ -260,7 +260,7 @@ func command(t *testing.T, args ...string) (out string, code int) {
 
 // BI-10: a wrong command line ends with 2 and says how it goes; nothing is made.
 func TestWrongUsage(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	dir := t.TempDir()
 	for _, args := range [][]string{
 		{"serve"}, {"serve", "--config"}, {"serve", "--config", "x", "surplus"}, {"serve", "--no-such-flag"}, {"nosuch"}, {"config"}, {"config", "check"},
@@ -282,7 +282,7 @@ func TestWrongUsage(t *testing.T) {
 // BI-05, MB-11: the data directory of another cluster's node of the same name. The
 // nodes it reaches refuse it; it says so and ends with 69, and has changed nothing there.
 func TestDataDirectoryOfAnotherCluster(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	a, b := start(t, selftest.Options{}), start(t, selftest.Options{})
 	fill(t, leader(t, a), "a", 10)
 	n := a.Nodes[0]

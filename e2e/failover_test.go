@@ -20,7 +20,7 @@ var (
 )
 
 func TestClientsDoNotNoticeFailover(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	res, err := selftest.Failover{
 		Options: selftest.Options{Bin: binary, Dir: t.TempDir(), Host: host(), Voters: 3, YAML: selftest.FailoverYAML},
 		Kills:   *failoverKills, Freezes: *failoverFreezes, Restarts: *failoverRestarts,
@@ -32,7 +32,7 @@ func TestClientsDoNotNoticeFailover(t *testing.T) {
 
 // An HTTP request is held while its node starts, and answered if it began before the shutdown.
 func TestHTTPAcrossStartAndShutdown(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := prepare(t, selftest.Options{YAML: selftest.FailoverYAML})
 	n := c.Nodes[0]
 	if err := n.Start(); err != nil {

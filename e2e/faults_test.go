@@ -22,7 +22,7 @@ import (
 // again it sets its own state aside, fetches that of another, and is right,
 // although it would do the same wrong once more.
 func TestDivergedReplicaStops(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Bin: withFaults(t), YAML: patient + "service: {verify_interval: 500ms}\n"})
 	wrong, other := c.Nodes[1], c.Nodes[2]
 	do(t, other, "SET", "a", "1")
@@ -72,7 +72,7 @@ func TestDivergedReplicaStops(t *testing.T) {
 // with a dump of the goroutines; the others go on, and a restart heals it. A supervisor gets
 // no more signs of life than there were looks until then.
 func TestStuckLoopEndsTheNode(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	const patience = 5 // looks, a second apart
 	sockets := filepath.Join(t.TempDir(), "notify")
 	var signs []*atomic.Int64

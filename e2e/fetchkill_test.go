@@ -14,7 +14,7 @@ import (
 // PC-08: a node is killed again and again while it fetches a snapshot. Each time it
 // starts from what it had and goes on with the fetch; in the end it has everything.
 func TestKilledWhileItFetches(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: "snapshot: {log_entries: 20, log_bytes: 64MiB, keep_entries: 1}\n"})
 	away := follower(t, c)
 	l := others(c, away)[0] // it leads, or hands on what it is asked

@@ -145,7 +145,7 @@ func flip(t *testing.T, path string, at int64, bit int) {
 // kernel answers its next look at a page with SIGBUS, as it does when the disk can't read one. The
 // daemon ends with 74 and a sentence, and the restart finds the damage.
 func TestLogCutOffUnderADaemon(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: calm})
 	settle(t, c)
 	n, other := leaderAndFollower(t, c)

@@ -18,7 +18,7 @@ import (
 // A binary of level 4 commits forwarded writes without tags, so their absence must not cause a retry. The workload
 // counts every token that it appends.
 func TestMixedClusterAppliesNothingTwice(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	released := testenv.Release(t, testenv.Level4Commit)
 	c := start(t, selftest.Options{Wrap: func(node int, argv []string) []string {
 		if node == 1 {
@@ -39,7 +39,7 @@ func TestMixedClusterAppliesNothingTwice(t *testing.T) {
 }
 
 func TestFollowerRefusesNoPartOfAPipeline(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: fixedLeader + patient, Env: []string{"RAFTKV_REDIS_PIPELINE=20000"}})
 	conn, err := net.Dial("tcp", follower(t, c).Client)
 	if err != nil {

@@ -33,7 +33,7 @@ func logSays(t *testing.T, n *selftest.Node, what string) {
 // The disk of a one-node cluster is mounted after the daemon starts. On the empty directory below it the node would
 // found a new cluster, and serve it.
 func TestLateDiskIsAwaited(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c, n, _ := guarded(t)
 	n.Kill()
 	away := n.Data + ".disk"
@@ -58,7 +58,7 @@ func TestLateDiskIsAwaited(t *testing.T) {
 
 // Whoever gives the data up says so, as the message does: then there is a new cluster.
 func TestGuardIsRemovedWithTheData(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c, n, file := guarded(t)
 	n.Kill()
 	if err := os.RemoveAll(n.Data); err != nil {

@@ -115,7 +115,7 @@ func wantHTTP(t *testing.T, n *selftest.Node, path string, status int, says ...s
 // PC-15: a bug in applying one entry halts a loaded cluster without backups. The procedure in
 // docs/operations.md brings back every acknowledged write, with the same binary.
 func TestSalvageRecoversEveryAcknowledgedWrite(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Bin: withFaults(t), YAML: patient})
 	all, stop := linesUntilCancelled(t, c, 8)
 	moreWrites := func() {
@@ -240,7 +240,7 @@ func TestFixedBinaryHealsHaltedNodes(t *testing.T) {
 }
 
 func TestPanicInAReadFailsThatRequest(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	n := start(t, selftest.Options{Bin: withFaults(t), Voters: 1, YAML: patient}).Nodes[0]
 	conn, err := selftest.Dial(deadline(t), n.Client)
 	if err != nil {

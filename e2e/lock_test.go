@@ -20,7 +20,7 @@ import (
 // Their commands keep appending their token to one file, from a child process. If two ever
 // ran at the same time, a lower token would follow a higher one.
 func TestLockHoldersNeverOverlap(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c, links := linked(t, selftest.Options{})
 	file := filepath.Join(t.TempDir(), "tokens")
 	const script = `(while echo $RAFTKV_LOCK_TOKEN $1 >>"$0"; do sleep 0.05; done) & wait`

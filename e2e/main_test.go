@@ -116,12 +116,6 @@ func parallel(t *testing.T) {
 	t.Parallel()
 }
 
-// bothTiers is parallel.
-func bothTiers(t *testing.T) {
-	t.Helper()
-	parallel(t)
-}
-
 // deadline bounds every wait. It is generous: it only says that something will never come.
 func deadline(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)

@@ -14,7 +14,7 @@ import (
 // DE-17, MB-08, MB-12: a voter that lost its disk never comes back under its
 // old identity. It waits, is added as a new learner, and is promoted.
 func TestWipedNodeIsReplaced(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: small})
 	fill(t, leader(t, c), "k", 300)
 	gone := follower(t, c)
@@ -63,7 +63,7 @@ func replaceWiped(t *testing.T, c *selftest.Cluster, n *selftest.Node) {
 
 // A fourth node joins, takes over leadership, and the first leader leaves: it ends with 69.
 func TestNodeJoinsAndOldLeaderLeaves(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{})
 	fill(t, leader(t, c), "k", 100)
 	n4, err := c.Add()
@@ -109,7 +109,7 @@ func TestNodeJoinsAndOldLeaderLeaves(t *testing.T) {
 // The first node of a cluster lists itself alone in its configuration. Removed, emptied and started as it was, it would found
 // a second cluster: its last words say what to change, and that is enough.
 func TestRemovedFounderComesBackAsItSays(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1, YAML: patient})
 	n1 := c.Nodes[0]
 	do(t, n1, "SET", "k", "v")
@@ -176,7 +176,7 @@ func missing(t *testing.T, c *selftest.Cluster, gone *selftest.Node) (lead *self
 
 // An unsafe change is refused with a reason, and dry run changes nothing.
 func TestUnsafeChangesAreRefused(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: calm})
 	l, other := leaderAndFollower(t, c)
 	if got := do(t, l, "RAFT", "MEMBER", "REMOVE", other.Name, "DRYRUN"); !strings.Contains(got, "would remove") {

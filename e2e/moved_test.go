@@ -35,7 +35,7 @@ func wantAddresses(t *testing.T, asked *selftest.Node, moved ...*selftest.Node) 
 // A node comes back with its data at another address, which stands in its own file alone: all others and all clients
 // are told.
 func TestMovedNodeIsAnnounced(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{})
 	n := follower(t, c)
 	n.Kill()
@@ -59,7 +59,7 @@ func TestMovedNodeIsAnnounced(t *testing.T) {
 
 // All nodes move, and later back at once: then the log has only addresses at which nobody is.
 func TestClusterMovesAndComesBack(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{})
 	fill(t, leader(t, c), "k", 10)
 	for _, set := range []int{1, 0} {
@@ -79,7 +79,7 @@ func TestClusterMovesAndComesBack(t *testing.T) {
 
 // Nobody else tells where the only node is.
 func TestOnlyNodeMoves(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1})
 	n := c.Nodes[0]
 	n.Kill()

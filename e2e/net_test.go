@@ -99,7 +99,7 @@ func TestLeaderCutOff(t *testing.T) {
 // NP-05: one follower is cut from the leader alone (Cloudflare, 2020-11-02). The
 // leader stays, and the terms don't grow.
 func TestFollowerCutFromLeaderOnly(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c, l := linked(t, selftest.Options{})
 	torment(t, c, func(w *selftest.Workload) {
 		// A busy machine may cost elections; without pre-vote there are six at least.
@@ -212,7 +212,7 @@ func TestDeadNodeIsDialledSeldom(t *testing.T) {
 // The harness can go red: clients that read one node's own state, while that node
 // is cut off, see old values.
 func TestHarnessFindsStaleReads(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c, l := linked(t, selftest.Options{})
 	// Whether a client meets the node that is cut off, and looks at a key that has
 	// changed, is up to chance: it gets more than one.

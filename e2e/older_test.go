@@ -16,7 +16,7 @@ import (
 // that heard more of it gives it away: it is fenced for ever, says so, and takes
 // no part in elections. The others go on, and it can be replaced.
 func TestOlderCopyIsFenced(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{})
 	l, n := leaderAndFollower(t, c)
 	fill(t, l, "k", 20)
@@ -92,7 +92,7 @@ func restrict(dir string) error {
 // SN-07: the log of a node that is alone starts behind a snapshot, and that is
 // gone. It does not start with half a state, and says what to do.
 func TestLostSnapshotOfASingleNode(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1, YAML: small})
 	n := c.Nodes[0]
 	fill(t, n, "k", 600)
@@ -120,7 +120,7 @@ func TestLostSnapshotOfASingleNode(t *testing.T) {
 // MB-10: who is a member, and who a learner, is the same on all nodes after it went
 // through snapshots and restarts. MB-07: a wrong address adds nobody.
 func TestMembersSurviveSnapshotsAndRestarts(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: small})
 	n4, err := c.Add()
 	if err != nil {

@@ -26,7 +26,7 @@ func versionOf(t *testing.T, n *selftest.Node, key string) uint64 {
 // Sessions, versions and watch positions from before a recovery keep their meaning or are refused, also when
 // the same state is recovered twice.
 func TestRecoveryNeverReissuesAnIndex(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1, YAML: patient})
 	n := c.Nodes[0]
 	do(t, n, "SET", "kept", "v")
@@ -92,7 +92,7 @@ func TestRecoveryNeverReissuesAnIndex(t *testing.T) {
 
 // The voters without the backup have an empty directory and a guard file, as if their disks were late.
 func TestRestoreOnOneNodeWithGuardFiles(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	guards := t.TempDir()
 	c := start(t, selftest.Options{Wrap: func(node int, argv []string) []string {
 		return append([]string{"env", "RAFTKV_NODE_GUARD_FILE=" + filepath.Join(guards, strconv.Itoa(node))}, argv...)

@@ -47,7 +47,7 @@ func killOnceItSays(t *testing.T, n *selftest.Node, message string, d time.Durat
 // PC-09: killed twenty times in a row: up to 200 ms after exec, while it reads snapshot and log, and when it has
 // read them. Nothing is lost, and the term does not run away.
 func TestKilledAgainAndAgainWhileStarting(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1, YAML: small})
 	n := c.Nodes[0]
 	settle(t, c)
@@ -145,7 +145,7 @@ func TestKilledInTheVeryFirstStart(t *testing.T) {
 
 // PL-12: what crashes left behind is no obstacle, is never loaded and does not pile up.
 func TestLeftoversOfCrashesAreSwept(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1, YAML: small})
 	n := c.Nodes[0]
 	fill(t, n, "k", 250)

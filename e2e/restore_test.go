@@ -62,7 +62,7 @@ func password(t *testing.T, p string) string {
 // A new cluster begins with a backup, whichever of its nodes were given it: nothing that was acknowledged
 // before the backup is missing, nothing appears that was never written, and it takes writes.
 func TestRestore(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	file, all, before := backedUp(t)
 	for _, given := range [][]int{{0}, {1}, {0, 1, 2}} {
 		c := prepare(t, selftest.Options{})
@@ -126,7 +126,7 @@ func TestRestoreOverKills(t *testing.T) {
 
 // A backup that is restored beside a living cluster, at the address of one of its members, harms neither.
 func TestRestoreBesideALivingCluster(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	file, _, _ := backedUp(t)
 	c := start(t, selftest.Options{})
 	do(t, c.Nodes[0], "SET", "k", "living")
@@ -162,7 +162,7 @@ func TestRestoreBesideALivingCluster(t *testing.T) {
 
 // A restore that was cut off is found by the start of the node: it doesn't begin empty.
 func TestInterruptedRestoreStartsNothing(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	file, all, before := backedUp(t)
 	whole, err := os.ReadFile(file)
 	if err != nil {

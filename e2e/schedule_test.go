@@ -17,7 +17,7 @@ import (
 // Backups are made on time by one node, by another one when that is gone, and old ones go. Where they
 // can't be written, status, metrics and log say so until they can.
 func TestScheduledBackups(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	dir := filepath.Join(t.TempDir(), "backups")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -97,7 +97,7 @@ func TestScheduledBackups(t *testing.T) {
 
 // A clock that ran ahead has left a backup of a later century. It doesn't hold up the next ones until then.
 func TestBackupFromTheFuture(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	dir := t.TempDir()
 	c := start(t, selftest.Options{Voters: 1, YAML: "backup: {every: 1s, keep: 1, to: " + dir + "}\n"})
 	var now []string

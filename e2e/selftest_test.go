@@ -49,7 +49,7 @@ func TestNemesis(t *testing.T) {
 
 // raftkv selftest is green on a good program, and leaves nothing behind then.
 func TestSelfTestCommand(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	dir := filepath.Join(t.TempDir(), "own")
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // it starts five clusters in turn
 	defer cancel()
@@ -85,7 +85,7 @@ func TestSelfTestGoesRed(t *testing.T) {
 		{"backups that lack writes", "kill a follower", func(w *selftest.Workload) { w.LateBackups = true }, "backup: key "},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			bothTiers(t)
+			parallel(t)
 			for try := 1; ; try++ { // whether a client looks just where it goes wrong is up to chance
 				r := selfTest(t, 3, 4*time.Second)
 				r.Only = func(name string) bool { return name == tc.fault }
@@ -108,7 +108,7 @@ func TestSelfTestGoesRed(t *testing.T) {
 
 // A process that dies by itself is told, one that was killed by the test is not.
 func TestDeathsAreNoticed(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1})
 	n := c.Nodes[0]
 	n.Kill()

@@ -74,7 +74,7 @@ func is(want string) func(string) bool { return func(s string) bool { return s =
 // What a supervisor is told (sd_notify): READY after local recovery, a STATUS
 // with role and leader, a sign of life for the watchdog, STOPPING at the end.
 func TestSupervisorIsTold(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	s, c := supervised(t, 1)
 	n := c.Nodes[0]
 	if err := n.Start(); err != nil {
@@ -95,7 +95,7 @@ func TestSupervisorIsTold(t *testing.T) {
 // The first of three hosts boots while nobody starts the others: its unit is ready, says
 // what it waits for, and its watchdog hears of it.
 func TestFirstHostIsReadyWhileItWaits(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	s, c := supervised(t, 3)
 	if err := c.Nodes[0].Start(); err != nil {
 		t.Fatal(err)
@@ -114,7 +114,7 @@ func TestFirstHostIsReadyWhileItWaits(t *testing.T) {
 // SIGHUP, by log rotation or by habit, ends no node: it reads the configuration again. A
 // faulty file changes nothing.
 func TestHangupReloads(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1})
 	n := c.Nodes[0]
 	good, err := os.ReadFile(n.Config)
@@ -163,7 +163,7 @@ func reload(t *testing.T, n *selftest.Node, yaml string) {
 
 // A shorter request_timeout answers clients from then on: without a leader they would wait for the old one.
 func TestRequestTimeoutChangesWhileItRuns(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: "limits: {request_timeout: 10m}\n"})
 	n := leader(t, c)
 	for _, o := range others(c, n) {
@@ -186,7 +186,7 @@ func TestRequestTimeoutChangesWhileItRuns(t *testing.T) {
 
 // Password, notifications, backups and limits change without a restart, and CONFIG SET changes the log.
 func TestSettingsChangeWhileItRuns(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1})
 	n := c.Nodes[0]
 	secret := filepath.Join(t.TempDir(), "password")
@@ -322,7 +322,7 @@ func (a *authority) yaml(t *testing.T) string {
 // SE-01: nodes with certificates of one authority work together; one with a
 // certificate of another never gets in, and doesn't disturb.
 func TestPeersAuthenticate(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: newAuthority(t).yaml(t)})
 	fill(t, leader(t, c), "k", 20)
 	stranger := follower(t, c)

@@ -91,7 +91,7 @@ func TestUpgradeRepairsTheTimeOfAReleasedCluster(t *testing.T) {
 }
 
 func TestTTLCountsDownWithoutWrites(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: calm})
 	do(t, leader(t, c), "SET", "k", "v", "EX", "3600")
 	for _, n := range c.Nodes {

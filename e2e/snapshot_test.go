@@ -111,7 +111,7 @@ func compacted(t *testing.T, n *selftest.Node, above uint64) {
 // A node that was away until the log it needs was compacted fetches a snapshot
 // (raft paper 7) and then has everything.
 func TestAbsentNodeFetchesSnapshot(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: small})
 	away := follower(t, c)
 	lacks := killAndAdvance(t, c, away)
@@ -160,7 +160,7 @@ func TestDamagedSnapshotIsFetchedAnew(t *testing.T) {
 		{"missing", os.Remove},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			bothTiers(t)
+			parallel(t)
 			c := start(t, selftest.Options{YAML: small})
 			fill(t, leader(t, c), "k", 700)
 			victim := follower(t, c)
@@ -190,7 +190,7 @@ func TestDamagedSnapshotIsFetchedAnew(t *testing.T) {
 // A node that lost its snapshots and whose log starts above the leader's newest
 // one has to get a newer one, though nobody writes any more: nothing else could help it.
 func TestLostSnapshotIsNewerThanTheLeaders(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: "snapshot: {log_entries: 100000, keep_entries: 20}\n"})
 	l, victim := leaderAndFollower(t, c)
 	fill(t, l, "k", 200)

@@ -36,7 +36,7 @@ func ends(t *testing.T, n *selftest.Node, code int, sentence string) {
 
 // PC-17: two daemons on one directory. The second one says so; the first one goes on.
 func TestSecondDaemonOnOneDirectory(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1})
 	twin := prepare(t, selftest.Options{Voters: 1, DataDir: func(int) string { return c.Nodes[0].Data }})
 	ends(t, twin.Nodes[0], 75, "in use by another process")
@@ -50,7 +50,7 @@ func TestPortInUse(t *testing.T) {
 	parallel(t)
 	for _, which := range []string{"client", "peer", "http"} {
 		t.Run(which, func(t *testing.T) {
-			bothTiers(t)
+			parallel(t)
 			c := prepare(t, selftest.Options{Voters: 1})
 			n := c.Nodes[0]
 			addr := map[string]string{"client": n.Client, "peer": n.Peer, "http": n.HTTP}[which]
@@ -65,7 +65,7 @@ func TestPortInUse(t *testing.T) {
 }
 
 func TestDataDirectoryOfAnotherNode(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{})
 	for _, n := range c.Nodes {
 		n.Kill()
@@ -81,7 +81,7 @@ func TestDataDirectoryOfAnotherNode(t *testing.T) {
 }
 
 func TestDamagedLogIsRefused(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{})
 	fill(t, leader(t, c), "k", 50)
 	victim := follower(t, c)
@@ -124,7 +124,7 @@ func TestDamagedLogIsRefused(t *testing.T) {
 // BI-03, BI-15: an HTTP request on the client port is closed and called an attack, garbage on
 // the peer port is closed too; the node goes on.
 func TestGarbageOnThePorts(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{Voters: 1})
 	n := c.Nodes[0]
 	for _, addr := range []string{n.Client, n.Peer} {

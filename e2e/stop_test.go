@@ -19,7 +19,7 @@ import (
 // PC-11: a second SIGTERM ends a node at once, here one whose orderly stop waits
 // for a write that can't come to an end.
 func TestSecondTerminateEndsAtOnce(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: fixedLeader + "limits: {request_timeout: 10m}\nservice: {stop_timeout: 10m}\n"})
 	settle(t, c)
 	l := leader(t, c)
@@ -81,7 +81,7 @@ func TestSlowStopIsNoHang(t *testing.T) {
 // PC-21: whoever is connected to a node that is killed is told at once, and
 // requests that wait at other nodes are answered.
 func TestKilledNodeLeavesNobodyWaiting(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{})
 	l, f := leaderAndFollower(t, c)
 	const clients = 50

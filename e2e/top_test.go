@@ -95,7 +95,7 @@ func cutLast(s, sep string) (before, after string, found bool) {
 
 // Who runs raftkv top sees the whole cluster, a leader that dies, and, after q or Ctrl-C, the terminal as it was.
 func TestTop(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: fixedLeader + patient + "memory: {maxmemory: 100MiB}\nbackup: {every: 1h, to: " + t.TempDir() + "}\n"})
 	dead := leader(t, c)
 	do(t, dead, "MSET", "a", "1", "b", "2")
@@ -157,7 +157,7 @@ func TestTop(t *testing.T) {
 
 // A command that finds no leader goes on for --timeout: people are told so, and need not guess whether it hangs.
 func TestSlowCommandSaysThatItTriesOn(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	term, cmd, _ := inTerminal(t, 80, 24, "put", "k", "v", "--endpoints=127.0.0.1:1", "--timeout=1h")
 	until(t, "a word about the time", func() (bool, error) {
 		term.mu.Lock()

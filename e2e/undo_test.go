@@ -44,7 +44,7 @@ func loggedAs(t *testing.T, n *selftest.Node, message string, count int) (found 
 // The drill of docs/backup.md: clients write throughout, leaders are killed, someone runs FLUSHALL, and the commands
 // of the manual bring every acknowledged key back without undoing a later write.
 func TestUndoAFlush(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c, dir := archiving(t, selftest.Options{})
 	kv, err := client.New(client.Config{Endpoints: c.Endpoints()})
 	if err != nil {
@@ -110,7 +110,7 @@ func TestUndoAFlush(t *testing.T) {
 
 // A backup of the last release loads into a running cluster, by pattern or whole; a damaged one changes nothing.
 func TestLoadABackupFile(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	n := start(t, selftest.Options{Voters: 1}).Nodes[0]
 	at, file := "--endpoints="+n.Client, "testdata/dac477c/backup.rkvbackup"
 	whole, err := os.ReadFile(file)
@@ -137,7 +137,7 @@ func TestLoadABackupFile(t *testing.T) {
 }
 
 func TestAuditLog(t *testing.T) {
-	bothTiers(t)
+	parallel(t)
 	c := start(t, selftest.Options{YAML: fixedLeader + patient})
 	if err := c.Upgraded(deadline(t)); err != nil {
 		t.Fatal(err)
