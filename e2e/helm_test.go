@@ -199,6 +199,10 @@ func TestChartRulesSelectTheirRelease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Helm reads no file outside the chart, and a Go module can hold no symbolic link.
+	if copied, err := os.ReadFile(chartDir + "/files/alerts.yml"); err != nil || !bytes.Equal(copied, source) {
+		t.Errorf("the chart's alerts are out of date (%v): cp deploy/prometheus/alerts.yml deploy/helm/files", err)
+	}
 	if got, want := bytes.Count(rules, []byte("alert: ")), bytes.Count(source, []byte("alert: ")); got != want || want == 0 {
 		t.Errorf("%d alerts, want %d", got, want)
 	}

@@ -34,8 +34,8 @@ spec:
 
 {{- with .Values.metrics.rules }}
 {{- if .enabled }}
-{{- /* files/alerts.yml is a link to deploy/prometheus/alerts.yml. Each release gets a copy that selects only its own job. */}}
-{{- $groups := ($.Files.Get "files/alerts.yml" | fromYaml).groups | required "files/alerts.yml has no rules: check out the chart with symbolic links" }}
+{{- /* files/alerts.yml is a copy of deploy/prometheus/alerts.yml. The rules of each release select only its own job. */}}
+{{- $groups := ($.Files.Get "files/alerts.yml" | fromYaml).groups | required "files/alerts.yml has no rules" }}
 {{- $selector := printf "${1}{job=%q}" (include "raftkv.job" $) }}
 {{- $logs := printf "Run kubectl -n %s logs {{ $labels.pod }}" $.Release.Namespace }}
 {{- range $groups }}
