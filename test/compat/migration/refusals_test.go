@@ -17,7 +17,8 @@ func TestAOFIsRefusedWithCommandsThatConvertIt(t *testing.T) {
 		"redis-6.2": {"my.aof"},
 		"redis-7.0": {"appendonlydir/my.aof.2.base.rdb", "appendonlydir/my.aof.2.incr.aof", "appendonlydir/my.aof.manifest", "appendonlydir", "."},
 	} {
-		node, redis := emptyCluster(t), startRedis(t, version, t.TempDir(), "--appendonly", "yes", "--appendfilename", "my.aof")
+		node, redis := emptyCluster(t), startRedis(t, version, t.TempDir(), "--appendonly", "yes", "--appendfilename", "my.aof",
+			"--appendfsync", "always") // otherwise Redis delays writes to the file while the disk is busy
 		redis.must("SET", "balance", "100")
 		if version == "redis-6.2" { // before a rewrite the file has only commands
 			raftkv(t, 1, "append-only file", "load", filepath.Join(redis.dir, paths[0]))
