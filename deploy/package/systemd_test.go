@@ -31,9 +31,9 @@ func TestPackageUnderSystemd(t *testing.T) {
 		// systemctl returns once the node is ready, so nobody has to wait.
 		h.sh("systemctl enable --now raftkv && raftkv put k v")
 		h.status("n1 leads; 0 entries behind")
-		// This machine may allow fewer open files than the unit wants; the node says so.
+		// This machine may allow fewer open files than the unit wants, or have little disk for its memory; the node says so.
 		for line := range strings.Lines(h.journal("--priority warning")) {
-			if !strings.Contains(line, "LimitNOFILE") {
+			if !strings.Contains(line, "LimitNOFILE") && !strings.Contains(line, "the disk is too small") {
 				h.t.Errorf("a fresh node warns: %s", line)
 			}
 		}
