@@ -103,7 +103,9 @@ func TestLockKillsAllProcessesOfItsCommand(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			addr, s := resptest.Start(t, resptest.NewMemory(), resp.Config{})
-			h := hold(t, addr, `trap '' TERM; `+background+`wait`, "--ttl", "3s")
+			h := hold(t, addr, `trap '' TERM; trap 'echo guarded' USR1; `+background+`wait; wait`, "--ttl", "3s")
+			h.line()
+			h.cmd.Process.Signal(syscall.SIGUSR1) // passed on only once the guard knows the process group
 			h.line()
 			h.ends(fault(h, s, addr))
 		})
