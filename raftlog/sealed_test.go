@@ -16,10 +16,18 @@ import (
 func TestSealedSegmentsAreReadBack(t *testing.T) {
 	rnd, dir, model := testenv.Rand(t), testenv.MemoryDir(t), NewMem()
 	released, spans, reads := 0, 0, 0
-	opts := Options{SegmentBytes: minSegmentBytes, Released: func(es []raft.Entry) { released += len(es) }}
+	configs := 0
+	opts := Options{SegmentBytes: minSegmentBytes, Released: func(es []raft.Entry) {
+		released += len(es)
+		for _, e := range es {
+			if e.Type == raft.EntryConfig {
+				configs++
+			}
+		}
+	}}
 	state, seq := raft.HardState{Term: 1}, uint64(0)
 	for round := range 8 {
-		released = 0
+		released, configs = 0, 0
 		b, err := Open(dir, opts)
 		if err != nil {
 			t.Fatal(err)
@@ -36,9 +44,9 @@ func TestSealedSegmentsAreReadBack(t *testing.T) {
 				t.Fatalf("%d entries were released, from %v to %v; want spans %v", released, got.Base, head, want.Spans)
 			}
 		}
-		if err != nil || !equalEntries(got.Entries, want.Entries) || !equalEntries(got.SpanConfigs, want.SpanConfigs) {
+		if err != nil || !equalEntries(got.Entries, want.Entries) || !equalEntries(got.SpanConfigs, want.SpanConfigs) || len(got.SpanConfigs) != configs {
 			t.Fatalf("round %d: %v; loaded %d entries and %d configurations, want %d and %d", round, err,
-				len(got.Entries), len(got.SpanConfigs), len(want.Entries), len(want.SpanConfigs))
+				len(got.Entries), len(got.SpanConfigs), len(want.Entries), configs)
 		}
 		for range 150 {
 			log, _ := model.Load()

@@ -24,10 +24,10 @@ var raftMutants = []mutant{
 	}, []string{cores}},
 	{"a span covers two terms", "a span has one term", "raft/released.go", []edit{
 		{" && spans[n].Last.Term == e.Term", ""},
-	}, []string{"raft TestReleasedLog", cores}},
+	}, []string{"raft TestReleasedLog"}},
 	{"released configurations are forgotten at a start", "a configuration counts as soon as it is in the log", "raft/released.go", []edit{
 		{"if e.Type == EntryConfig {", "if false {"},
-	}, []string{"raftlog TestSealedSegments", cores}},
+	}, []string{"raftlog TestSealedSegments"}},
 	{"vote before it is durable", "a granted vote leaves when it is durable", "raft/election.go", []edit{{"o.to != None && r.w.durable.term == r.term && r.w.durable.vote == o.to", "o.to != None"}}, []string{scenarios, cores}},
 	{"vote request before it is durable", "a vote request leaves when the own vote is durable", "raft/election.go", []edit{{"d.term != r.term || d.vote != r.cfg.ID || r.w.stable != r.log.last().Index", "d.term > r.term || r.w.stable != r.log.last().Index"}}, []string{search, scenarios, cores}},
 	{"vote request for a log that is not on the disk", "a vote request leaves when the whole log is durable", "raft/election.go", []edit{{" || r.w.stable != r.log.last().Index", ""}}, []string{scenarios, replicas}},
