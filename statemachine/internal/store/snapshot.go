@@ -27,7 +27,7 @@ func (r *Record) AppendHead(dst []byte, typed bool) []byte {
 // MaxKeyBytes is the longest key that a snapshot can hold.
 const MaxKeyBytes = 16 << 20
 
-// ReadItem reads a key of a snapshot, for Load. typed tells whether the format has the type of the value.
+// ReadItem reads a key of a snapshot, for Load. typed reports whether the format has the type of the value.
 func (s *Store) ReadItem(r *codec.Reader, typed bool) *Item {
 	n := int(r.Bounded(MaxKeyBytes, "length of a key"))
 	it := NewItem(r.Borrow(n))

@@ -46,7 +46,7 @@ func (t *Trim) cut(s *Stream, c *chunk) (all []Entry) {
 	return all
 }
 
-// Changes tells whether a trim with KeepRef would do anything.
+// Changes reports whether a trim with KeepRef would do anything.
 func (t *Trim) Changes(s *Stream) bool {
 	c, ok := s.chunks.Min()
 	return ok && t.By != 0 && !t.done(s) && (t.Limit == 0 || int64(c.live) <= t.Limit) && (t.drops(s, c) || len(t.cut(s, c)) > 0)
