@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -21,6 +22,9 @@ type Config struct {
 	// configuration can win over the one in the log. Every second dial in vain goes to other, if that
 	// isn't empty. Nil: Member.Peer.
 	Addr func(raft.Member) (addr, other string)
+
+	// Network replaces TCP, for tests. Nil: the operating system's sockets. DialFrom applies only to those.
+	Network Network
 
 	TLS    *TLS // nil: plain TCP, nobody is authenticated
 	Limits Limits
@@ -46,6 +50,13 @@ type Config struct {
 	// OnRefused is told when another node refuses this one for good: its advice is a
 	// sentence for people. Called on a goroutine of the transport; it must not block.
 	OnRefused func(peer raft.NodeID, code Code, advice string)
+}
+
+// Network makes stream connections between host:port addresses. A dial to an address
+// without a listener must fail with ECONNREFUSED: that is how a node learns that a peer is dead.
+type Network interface {
+	Listen(addr string) (net.Listener, error)
+	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
 // TLS names the PEM files of mutual TLS. They are read again when they change.

@@ -32,7 +32,7 @@ var errNotStarted = errors.New("transport is not started: the node has no identi
 func (t *Transport) connect(ctx context.Context, in intent) (*candidate, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.limits.HandshakeTimeout)
 	defer cancel()
-	raw, err := t.dialer.DialContext(ctx, "tcp", in.addr)
+	raw, err := t.cfg.Network.Dial(ctx, in.addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", in.addr, err)
 	}

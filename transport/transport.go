@@ -52,7 +52,6 @@ type Transport struct {
 	cfg      Config
 	limits   Limits
 	listener net.Listener
-	dialer   net.Dialer
 	tls      *credentials // nil: plain
 	log      *rateLog
 	began    time.Time
@@ -93,6 +92,9 @@ func Listen(cfg Config) (*Transport, error) {
 	if cfg.ElectionTimeout == 0 {
 		cfg.ElectionTimeout = 500 * time.Millisecond
 	}
+	if cfg.Network == nil {
+		cfg.Network = newTCP(cfg.DialFrom)
+	}
 	t := &Transport{cfg: cfg, limits: cfg.Limits.withDefaults(), log: newRateLog(cfg.Logger), began: time.Now()}
 	t.fetches = make(chan struct{}, t.limits.MaxFetches)
 	t.peers.Store(&map[raft.NodeID]*peer{})
@@ -104,14 +106,8 @@ func Listen(cfg Config) (*Transport, error) {
 		}
 		t.tls = creds
 	}
-	keep := net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 4}
-	t.dialer.KeepAliveConfig = keep
-	if cfg.DialFrom != "" {
-		t.dialer.LocalAddr = &net.TCPAddr{IP: net.ParseIP(cfg.DialFrom)}
-	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	lc := net.ListenConfig{KeepAliveConfig: keep}
-	listener, err := lc.Listen(t.ctx, "tcp", cfg.Listen)
+	listener, err := cfg.Network.Listen(cfg.Listen)
 	if err != nil {
 		t.cancel()
 		return nil, fmt.Errorf("listen for peers on %s: %w; free the address or choose another", cfg.Listen, err)

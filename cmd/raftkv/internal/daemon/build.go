@@ -46,6 +46,7 @@ type daemon struct {
 	flush func()
 	// control is how whoever runs the process changes the node meanwhile.
 	control *Control
+	network transport.Network // nil except in tests, see RunOn
 
 	id         *identity.Identity
 	transport  *transport.Transport
@@ -94,11 +95,18 @@ type daemon struct {
 // something ends it: then the error says why, with an exit code (package exit). version
 // is that of the program. flush writes out the log, for ends that do not return. control changes the node while it runs.
 func Run(ctx context.Context, version string, cfg config.Config, log *slog.Logger, flush func(), control *Control) error {
+	return RunOn(ctx, nil, version, cfg, log, flush, control)
+}
+
+// RunOn is Run for tests that have several daemons in one process. Peers, Redis clients and HTTP use network,
+// and the daemon leaves the signals of the process alone. Nil means the operating system's network.
+func RunOn(ctx context.Context, network transport.Network, version string, cfg config.Config, log *slog.Logger, flush func(), control *Control) error {
 	shares, configured := budgetOf(cfg.Memory, processMemory()), cfg
 	cfg = shares.fitAndWarn(cfg, log)
 	log.Info("memory budget", "bytes", int64(shares), "for_data", shares.capacity(), "lowered", strings.Join(configured.Differences(cfg), " "))
 	d := &daemon{shares: shares, version: version, cfg: cfg, log: log, flush: flush, control: control, failed: make(chan error, 1), stopping: make(chan struct{})}
 	d.pressure = heapPressure{budget: shares, live: liveMemory}
+	d.network = network
 	d.committed.Store(&raft.Configuration{})
 	d.limit, d.joiner = newDataLimit(d), newJoiner(d)
 	// Early, because /metrics is served from now on. It knows of nothing yet.

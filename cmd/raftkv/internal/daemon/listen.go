@@ -9,6 +9,14 @@ import (
 	"github.com/raftkv/raftkv/internal/sys"
 )
 
+// listen binds a TCP address.
+func (d *daemon) listen(addr string) (net.Listener, error) {
+	if d.network != nil {
+		return d.network.Listen(addr)
+	}
+	return net.Listen("tcp", addr)
+}
+
 // whenThere calls listen until its address exists on this machine: an interface, a lease or a
 // name may come after the daemon at boot. It returns every other error of listen, and ctx's.
 func (d *daemon) whenThere(ctx context.Context, key, addr string, listen func() error) error {

@@ -3,7 +3,6 @@ package daemon
 import (
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 
 	"github.com/raftkv/raftkv/node"
@@ -15,7 +14,7 @@ func (d *daemon) serveProbes() error {
 	if addr == "" {
 		return nil
 	}
-	ln, err := net.Listen("tcp", addr)
+	ln, err := d.listen(addr)
 	if err != nil {
 		return fmt.Errorf("listen for probes on %s: %w; free the address or choose another", addr, err)
 	}

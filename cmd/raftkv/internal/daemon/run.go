@@ -31,7 +31,9 @@ func (d *daemon) run(ctx, background context.Context, end func(), clients net.Li
 	// Shutdown below or by a fault; awaited below.
 	go func() { ended <- d.node.Run(context.WithoutCancel(ctx)) }()
 	d.running.Store(true)
-	defer d.onAbort()()
+	if d.network == nil {
+		defer d.onAbort()()
+	}
 	d.phase.Store(nil)
 	for _, ln := range []net.Listener{clients, d.socket} {
 		if ln == nil {
@@ -122,7 +124,7 @@ func (d *daemon) awaitBackground(ctx context.Context) {
 
 // serveHTTP opens the HTTP side early, so that probes can say what the start waits for.
 func (d *daemon) serveHTTP() error {
-	ln, err := net.Listen("tcp", d.cfg.HTTP.Listen)
+	ln, err := d.listen(d.cfg.HTTP.Listen)
 	if err != nil {
 		return fmt.Errorf("listen for HTTP on %s: %w; free the address or choose another", d.cfg.HTTP.Listen, err)
 	}

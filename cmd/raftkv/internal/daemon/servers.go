@@ -32,7 +32,7 @@ func (d *daemon) clientConfig() resp.Config {
 // listenClients binds the port of clients, last of all.
 func (d *daemon) listenClients() (net.Listener, error) {
 	c := d.cfg
-	ln, err := net.Listen("tcp", c.Redis.Listen)
+	ln, err := d.listen(c.Redis.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("listen for clients on %s: %w; free the address or choose another", c.Redis.Listen, err)
 	}

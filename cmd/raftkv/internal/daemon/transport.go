@@ -32,6 +32,7 @@ func (d *daemon) peerConfig(answer func([]byte) []byte) transport.Config {
 	c := transport.Config{
 		Listen:    d.cfg.Peer.Listen,
 		Advertise: d.cfg.Peer.Advertise,
+		Network:   d.network,
 		Limits: transport.Limits{
 			MaxFrame:         int(d.cfg.Peer.FrameBytes),
 			QueueBytes:       int(d.cfg.Peer.QueueBytes),
