@@ -35,7 +35,12 @@ func Dial(ctx context.Context, addr string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Conn{nc: nc, r: resp.NewReplyReader(nc, resp.ReplyLimits{})}, nil
+	return NewConn(nc), nil
+}
+
+// NewConn returns a Conn that uses and owns nc.
+func NewConn(nc net.Conn) *Conn {
+	return &Conn{nc: nc, r: resp.NewReplyReader(nc, resp.ReplyLimits{})}
 }
 
 // Close ends the connection.

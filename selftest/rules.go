@@ -84,6 +84,9 @@ func (r *Rules) leads(id string, term uint64, where string) {
 	}
 }
 
+// Observe checks one status of a node, for callers without a Cluster. run tells the node's starts apart.
+func (r *Rules) Observe(run int, s Status) { r.status(s.Name, run, s) }
+
 // status takes a node's answer. pid is the process that gave it.
 func (r *Rules) status(name string, pid int, s Status) {
 	r.mu.Lock()

@@ -25,6 +25,9 @@ type Workload struct {
 	Fresh     time.Duration // how long a set of keys is used; short histories are checked fast
 	Pause     time.Duration // between two operations of one client
 
+	// Dial, if set, replaces Dial of this package.
+	Dial func(ctx context.Context, addr string) (*Conn, error)
+
 	// Wrong ways, for tests of the harness itself: Stop must find them.
 	Naive bool // an append without a session is repeated until it is answered
 	Stale bool // a client more for each node reads what that node holds, which may be old
@@ -76,6 +79,13 @@ func (w *Workload) Start(ctx context.Context) {
 			let(w.Clients+i, func(c *worker) { c.runStale(node) })
 		}
 	}
+}
+
+func (w *Workload) dial(ctx context.Context, addr string) (*Conn, error) {
+	if w.Dial != nil {
+		return w.Dial(ctx, addr)
+	}
+	return Dial(ctx, addr)
 }
 
 // Result counts what a workload did.
@@ -217,7 +227,7 @@ func (c *worker) do(ctx context.Context, args ...string) (string, Outcome, error
 	if c.conn == nil {
 		d, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		conn, err := Dial(d, c.w.Endpoints[c.rand.IntN(len(c.w.Endpoints))])
+		conn, err := c.w.dial(d, c.w.Endpoints[c.rand.IntN(len(c.w.Endpoints))])
 		if err != nil {
 			c.w.count(NotApplied)
 			return "", NotApplied, err
@@ -332,7 +342,7 @@ func (c *worker) runStale(node string) {
 	for c.wait(c.w.Pause) {
 		if c.conn == nil {
 			d, cancel := context.WithTimeout(c.w.ctx, time.Second)
-			conn, err := Dial(d, node)
+			conn, err := c.w.dial(d, node)
 			cancel()
 			if err != nil {
 				continue
