@@ -83,7 +83,7 @@ func TestNameIsAskedForAgain(t *testing.T) {
 	hosts := []string{ownHost(), ownHost()}
 	a := run(t, Config{Limits: Limits{RetryMin: 10 * time.Millisecond, RetryMax: 10 * time.Millisecond}}, helloOf(1))
 	names := new(zone)
-	a.dialer.Resolver = names.resolver()
+	a.cfg.Network.(*tcpNetwork).dialer.Resolver = names.resolver()
 	b := run(t, Config{Listen: hosts[0] + ":0"}, helloOf(2))
 	port := b.Addr().(*net.TCPAddr).Port
 	a.SetMembers(configuration(raft.Member{ID: 2, Peer: fmt.Sprintf("n2.example.:%d", port)}))
