@@ -22,6 +22,9 @@ const (
 	Other // what Config.Writes says
 )
 
+// KeyLen is the size of every key, in bytes.
+const KeyLen = 16
+
 // Config is one run.
 type Config struct {
 	Proto    string   // "resp" or "etcd"
@@ -39,6 +42,7 @@ type Config struct {
 	// NUMBER stand for those of a SET, and for the digits of its key.
 	Writes [][]string
 	Seq    bool // write each key once, in order, then stop
+	Count  int  // if above 0, stop after this many operations instead of after Dur
 	Warm   time.Duration
 	Dur    time.Duration
 	PIDs   []int
@@ -56,6 +60,7 @@ type Result struct {
 	WriteBytes   float64 // bytes the servers wrote per operation
 	CtxSwitches  float64 // voluntary context switches of the servers per operation
 	FirstError   string
+	ErrorKinds   string // as "BUSY 3, OOM 1", including the warm-up; Errs counts every request of a failed pipeline
 	ServerCPUSec float64
 }
 
@@ -78,6 +83,11 @@ func Run(c Config) (Result, error) {
 	if c.Depth < 1 {
 		c.Depth = 1
 	}
+	if c.Seq {
+		c.Count = c.Keys
+	}
+	counted := c.Seq || c.Count > 0
+	var failed errorKinds
 	// Values are windows of a random pool, wide enough that a batch does not compress.
 	const window = 1 << 20
 	pool := make([]byte, c.ValueLen+window)
@@ -101,7 +111,7 @@ func Run(c Config) (Result, error) {
 		if err != nil {
 			return nil, err
 		}
-		cn.writes = c.Writes
+		cn.writes, cn.failed = c.Writes, &failed
 		return cn, nil
 	}
 	var shared []*clientv3.Client
@@ -137,7 +147,7 @@ func Run(c Config) (Result, error) {
 	var wg sync.WaitGroup
 	t0 := time.Now()
 	from, to := t0.Add(c.Warm), t0.Add(c.Warm+c.Dur)
-	if c.Seq {
+	if counted {
 		from, to = t0, t0.Add(24*time.Hour)
 	}
 	for i := range conns {
@@ -154,17 +164,18 @@ func Run(c Config) (Result, error) {
 			}
 			keys, vals, kinds := make([][]byte, c.Depth), make([][]byte, c.Depth), make([]Kind, c.Depth)
 			for j := range keys {
-				keys[j] = make([]byte, 16)
+				keys[j] = make([]byte, KeyLen)
 			}
 			lat := make([]uint32, 0, 4096)
 			for {
-				n := c.Depth
-				if c.Seq {
-					b := seq.Add(int64(n)) - int64(n)
-					if b >= int64(c.Keys) {
+				n, b := c.Depth, int64(0)
+				if counted {
+					if b = seq.Add(int64(n)) - int64(n); b >= int64(c.Count) {
 						break
 					}
-					n = min(n, c.Keys-int(b))
+					n = min(n, c.Count-int(b))
+				}
+				if c.Seq {
 					for j := 0; j < n; j++ {
 						fmtKey(keys[j], uint64(c.FirstKey+j)+uint64(b))
 						kinds[j] = Set
@@ -194,12 +205,15 @@ func Run(c Config) (Result, error) {
 				if err != nil {
 					errs.Add(int64(n))
 					firstErr.CompareAndSwap(nil, err.Error())
+					_, replied := errors.AsType[respError](err)
+					if !replied {
+						failed.add(err)
+					}
 					if e.After(to) {
 						break
 					}
 					time.Sleep(5 * time.Millisecond)
-					var re respError
-					if !errors.As(err, &re) && c.Proto == "resp" {
+					if !replied && c.Proto == "resp" {
 						cn.close()
 						if nc, err := dial(i, shared); err == nil {
 							cn = nc
@@ -225,14 +239,14 @@ func Run(c Config) (Result, error) {
 	c0, w0, s0, st := CPUSeconds(c.PIDs), WrittenBytes(c.PIDs), selfCPU(), time.Now()
 	var c1, s1 float64
 	var w1 int64
-	if !c.Seq {
+	if !counted {
 		time.Sleep(time.Until(to))
 		c1, w1, s1 = CPUSeconds(c.PIDs), WrittenBytes(c.PIDs), selfCPU()
 	}
 	el := time.Since(st)
 	done := make(chan struct{})
 	go func() { wg.Wait(); close(done) }()
-	if c.Seq {
+	if counted {
 		<-done
 		el = time.Since(st)
 		c1, w1, s1 = CPUSeconds(c.PIDs), WrittenBytes(c.PIDs), selfCPU()
@@ -252,6 +266,7 @@ func Run(c Config) (Result, error) {
 	q := func(p float64) time.Duration { return time.Duration(h.ValueAtQuantile(p)) * 100 }
 	n := h.TotalCount()
 	r := Result{Ops: n, Errs: errs.Load(), Elapsed: el, Rate: float64(n) / el.Seconds(), P50: q(50), P99: q(99), P999: q(99.9), Max: time.Duration(h.Max()) * 100}
+	r.ErrorKinds = failed.String()
 	if e, ok := firstErr.Load().(string); ok {
 		r.FirstError = e
 	}

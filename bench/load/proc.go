@@ -52,6 +52,9 @@ func WrittenBytes(pids []int) int64 { return procField(pids, "io", "write_bytes"
 // RSS sums resident KiB of the processes.
 func RSS(pids []int) int64 { return procField(pids, "status", "VmRSS") }
 
+// PeakRSS sums the highest resident KiB that each of the processes has had.
+func PeakRSS(pids []int) int64 { return procField(pids, "status", "VmHWM") }
+
 func selfCPU() float64 {
 	var ru syscall.Rusage
 	syscall.Getrusage(0, &ru)

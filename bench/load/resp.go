@@ -19,7 +19,8 @@ type respConn struct {
 
 	writes [][]string // see Config
 	next   int
-	nulls  int // null replies so far
+	nulls  int         // null replies so far
+	failed *errorKinds // counts error replies, unless nil
 }
 
 // Moved is a redirect to another node.
@@ -122,6 +123,9 @@ func (c *respConn) batch(n int, k []Kind, keys, vals [][]byte) error {
 			var re respError
 			if !errors.As(err, &re) {
 				return err
+			}
+			if c.failed != nil {
+				c.failed.add(err)
 			}
 			if first == nil {
 				first = err

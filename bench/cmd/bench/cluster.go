@@ -183,17 +183,19 @@ func (c *cluster) pids() []int {
 	return p
 }
 
-// written is what each node has written to disk so far; a dead node ends the run.
-func (c *cluster) written() []int64 {
+func (n *node) running() bool { return n.cmd != nil && load.RSS([]int{n.cmd.Process.Pid}) > 0 }
+
+// written returns the bytes that each node has written to disk so far, or an error if a node has exited.
+func (c *cluster) written() ([]int64, error) {
 	var w []int64
 	for _, n := range c.nodes {
-		if n.cmd == nil || load.RSS([]int{n.cmd.Process.Pid}) == 0 {
+		if !n.running() {
 			b, _ := os.ReadFile(filepath.Join(n.Dir, "out.log"))
-			check(fmt.Errorf("%s: node %d is gone: %s", c.s.Name, n.ID, tail(b, 1000)))
+			return nil, fmt.Errorf("node %d has exited: %s", n.ID, tail(b, 1000))
 		}
 		w = append(w, load.WrittenBytes([]int{n.cmd.Process.Pid}))
 	}
-	return w
+	return w, nil
 }
 
 func (c *cluster) addrs() []string {

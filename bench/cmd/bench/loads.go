@@ -1,8 +1,6 @@
 package main
 
 import (
-	"time"
-
 	"github.com/raftkv/raftkv/bench/load"
 )
 
@@ -94,12 +92,20 @@ func cells(s *system, has func(string) bool, cls []int) []cell {
 			add("eval at follower", 64, atFollower(getSet))
 		}
 	}
-	if has("sustained") { // long enough to include snapshots
-		add("sustained", 64, func(c *load.Config) {
-			c.ValueLen, c.Keys, c.FirstKey, c.Dur = 1024, 300_000, 2e9, max(c.Dur, 25*time.Second)
-		})
+	if has("sustained") {
+		add("sustained", 64, sustained(1<<10, 300_000, 2e9))
+	}
+	if has("sustained-16k") {
+		add("sustained 16KiB", 64, sustained(16<<10, 20_000, 3e9))
 	}
 	return out
+}
+
+// sustained returns a load of SETs that is long enough to include snapshots.
+func sustained(valueLen, keys, firstKey int) func(*load.Config) {
+	return func(c *load.Config) {
+		c.ValueLen, c.Keys, c.FirstKey, c.Dur = valueLen, keys, firstKey, max(c.Dur, *long)
+	}
 }
 
 // script returns a load of EVALs of source, each with one key and one value.

@@ -25,15 +25,19 @@ var (
 	dataDir  = flag.String("data", "", "scratch directory for data (default: a temp directory)")
 	names    = flag.String("system", "raftkv,etcd,hraft-bolt,hraft-bolt-tuned,hraft-wal,dragonboat,redis-single", "systems, comma-separated")
 	extra    = flag.String("systems", "", "a further systems.json whose entries are added to the built-in ones")
-	tests    = flag.String("tests", "write,pipe,read,stale,mixed,large", "write,pipe,read,stale,mixed,large,append,collections,script,follower,sustained,full,failover,failover-fast,freeze,freeze-fast,restart,fsync")
+	tests    = flag.String("tests", "write,pipe,read,stale,mixed,large", "write,pipe,read,stale,mixed,large,append,collections,script,follower,sustained,sustained-16k,full,catchup,failover,failover-fast,freeze,freeze-fast,restart,fsync")
 	clients  = flag.String("clients", "1,64,256,1024", "client counts")
 	dur      = flag.Duration("d", 1200*time.Millisecond, "measured time of one run")
 	warm     = flag.Duration("warm", 300*time.Millisecond, "warm-up of one run")
+	long     = flag.Duration("long", 30*time.Second, "least measured time of one run of the tests sustained, sustained-16k and full")
 	reps     = flag.Int("reps", 3, "repetitions; the table has the median, without -interleave the one with the least noise")
 	keys     = flag.Int("keys", 100000, "key space")
 	value    = flag.Int("value", 256, "value bytes")
 	rkeys    = flag.Int("restart-keys", 1000000, "keys of the restart test")
-	budget   = flag.Int("budget", 1024, "MiB of memory for each node in the test full")
+	rupdates = flag.Int("restart-updates", 0, "overwrites of random keys between the load and the restart")
+	budget   = flag.Int("budget", 1024, "MiB of memory for each node in the tests full and catchup")
+	fills    = flag.String("fill", "5,90", "how full the nodes are in the test full, in ascending percent of the data limit")
+	doBuild  = flag.Bool("build", true, "build raftkv, and the peers that -bin lacks; false uses the programs in -bin")
 	failN    = flag.Int("failovers", 5, "leader kills or freezes")
 	jsonOut  = flag.String("json", "", "append one JSON line per run to this file")
 	keep     = flag.Bool("keep", false, "keep the scratch directory")
@@ -64,6 +68,16 @@ func cleanup() {
 	for _, c := range all {
 		c.stop()
 	}
+}
+
+// numbers parses the comma-separated integers of a flag.
+func numbers(list string) (out []int) {
+	for x := range strings.SplitSeq(list, ",") {
+		n, err := strconv.Atoi(x)
+		check(err)
+		out = append(out, n)
+	}
+	return out
 }
 
 func main() {
@@ -113,7 +127,7 @@ func main() {
 		run = append(run, systems[i])
 	}
 	for _, s := range run {
-		if s.Build == nil {
+		if s.Build == nil || !*doBuild {
 			continue
 		}
 		var a []string
@@ -133,12 +147,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "building", s.Name)
 		check(cmd.Run())
 	}
-	var cls []int
-	for _, x := range strings.Split(*clients, ",") {
-		n, err := strconv.Atoi(x)
-		check(err)
-		cls = append(cls, n)
-	}
+	cls, percents := numbers(*clients), numbers(*fills)
 	has := func(t string) bool { return slices.Contains(strings.Split(*tests, ","), t) }
 	if *together {
 		interleaved(run, has, cls)
@@ -186,10 +195,15 @@ func main() {
 				c.stop()
 			}
 			if has("full") && s.BudgetEnv != "" {
-				full(s, rep)
+				full(s, rep, percents)
+			}
+			if has("catchup") && s.BudgetEnv != "" && s.Nodes >= 3 {
+				l := catchUp(s)
+				fmt.Fprintln(os.Stderr, l)
+				catchUps = append(catchUps, l)
 			}
 			if has("restart") {
-				l := restart(s)
+				l := restart(s, rep)
 				fmt.Fprintln(os.Stderr, l)
 				restarts = append(restarts, l)
 			}

@@ -57,10 +57,10 @@ func otherUser(pids []int) float64 {
 }
 
 // measure runs once, and again where others used the machine meanwhile.
-func (c *cluster) measure(test string, rep int, lc load.Config) {
-	for try := 0; try <= *retries; try++ {
-		if c.measureOnce(test, rep, lc, try == *retries) {
-			return
+func (c *cluster) measure(test string, rep int, lc load.Config) load.Result {
+	for try := 0; ; try++ {
+		if r, done := c.measureOnce(test, rep, lc, try >= *retries); done {
+			return r
 		}
 	}
 }
@@ -77,7 +77,7 @@ func awaitQuiet(pids []int) {
 	}
 }
 
-func (c *cluster) measureOnce(test string, rep int, lc load.Config, last bool) bool {
+func (c *cluster) measureOnce(test string, rep int, lc load.Config, last bool) (r load.Result, done bool) {
 	awaitQuiet(lc.PIDs)
 	d0, t0, n0 := diskKiB(), time.Now(), otherUser(lc.PIDs)
 	r, err := c.verified(lc, load.Run)
@@ -85,12 +85,12 @@ func (c *cluster) measureOnce(test string, rep int, lc load.Config, last bool) b
 	if err != nil {
 		notCounted = append(notCounted, fmt.Sprintf("%s, %s, %d clients: %v", c.s.Name, test, lc.Clients, err))
 		fmt.Fprintln(os.Stderr, "not counted:", notCounted[len(notCounted)-1])
-		return true
+		return r, true
 	}
 	if noise > *noiseMax && !last {
 		fmt.Fprintf(os.Stderr, "%s %s %d: others used %.2f cores, repeating\n", c.s.Name, test, lc.Clients, noise)
 		time.Sleep(2 * time.Second)
-		return false
+		return r, false
 	}
 	kib := (diskKiB() - d0) / time.Since(t0).Seconds() * r.Elapsed.Seconds() / float64(max(r.Ops, 1))
 	x := rec{c.s.Name, test, lc.Clients, lc.Depth, rep, r, kib, noise}
@@ -100,23 +100,35 @@ func (c *cluster) measureOnce(test string, rep int, lc load.Config, last bool) b
 	}
 	fmt.Fprintf(os.Stderr, "%-18s %-7s c=%-5d d=%-3d %9.0f op/s p50 %8v p99 %8v p99.9 %8v srvcpu %.3f clicpu %.3f s/kop noise %.2f errs %d %s\n", c.s.Name, test, lc.Clients, lc.Depth,
 		r.Rate, r.P50.Round(time.Microsecond), r.P99.Round(time.Microsecond), r.P999.Round(time.Microsecond), r.ServerCPU, r.ClientCPU, noise, r.Errs, r.FirstError)
-	return true
+	return r, true
 }
 
-func (c *cluster) seqLoad(n int) load.Result {
+// bulk returns the load that writes to that many keys fastest.
+func (c *cluster) bulk(keys int) load.Config {
 	lc := c.config(64)
-	lc.Keys, lc.Seq = n, true
+	lc.Keys = keys
 	if c.s.Proto == "resp" {
 		lc.Depth = 16
 	} else {
 		lc.Clients = 256
 	}
+	return lc
+}
+
+func (c *cluster) seqLoad(n int) load.Result {
+	lc := c.bulk(n)
+	lc.Seq = true
+	return c.mustWrite("load the keys", lc)
+}
+
+// mustWrite runs a load that prepares a test, and ends the bench if a write fails: less data would be cheaper.
+func (c *cluster) mustWrite(what string, lc load.Config) load.Result {
 	r, err := c.verified(lc, load.Run)
-	if err == nil && r.Errs > 0 { // reads of missing keys would be cheaper
-		err = fmt.Errorf("%d writes failed: %s", r.Errs, r.FirstError)
+	if err == nil && r.Errs > 0 {
+		err = fmt.Errorf("writes failed (%s): %s", r.ErrorKinds, r.FirstError)
 	}
 	if err != nil {
-		check(fmt.Errorf("%s: load the keys: %w", c.s.Name, err))
+		check(fmt.Errorf("%s: %s: %w", c.s.Name, what, err))
 	}
 	return r
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"slices"
 	"testing"
+	"time"
 )
 
 func TestRatiosPairRunsOfOneRepetition(t *testing.T) {
@@ -38,5 +39,23 @@ func TestConfidenceIntervalOfTheMedian(t *testing.T) {
 		if got := summary(values); got != want {
 			t.Errorf("1 to %d: %s, want %s", n, got, want)
 		}
+	}
+}
+
+func TestRestartRatiosPairRunsOfOneRepetition(t *testing.T) {
+	var runs []restartRec
+	add := func(system string, rep int, loaded time.Duration, rssMiB int64, restarted time.Duration) {
+		r := restartRec{system: system, rep: rep, rssMiB: rssMiB, write: restarted}
+		r.load.Elapsed = loaded
+		runs = append(runs, r)
+	}
+	add("raftkv-single", 0, 2*time.Second, 110, time.Second)
+	add("redis-single", 0, time.Second, 100, 2*time.Second)
+	add("raftkv-single", 1, 40*time.Second, 130, 10*time.Second)
+	add("redis-single", 1, 10*time.Second, 100, 20*time.Second)
+	add("raftkv-single", 2, time.Hour, 1, time.Hour) // the bench ended here
+	want := []string{"| raftkv-single over redis-single | 3.00 (2.00 to 4.00) | 1.20 (1.10 to 1.30) | 0.50 (0.50 to 0.50) |"}
+	if got := restartRatios(runs); !slices.Equal(got, want) {
+		t.Errorf("got\n%q, want\n%q", got, want)
 	}
 }

@@ -9,7 +9,9 @@ import (
 )
 
 // What was measured besides recs, as rows of tables.
-var fsyncs, failovers, restarts []string
+var fsyncs, failovers, fulls, catchUps []string
+
+var restarts []restartRec
 
 // notCounted are runs that say nothing of a system, and why.
 var notCounted []string
@@ -19,6 +21,10 @@ func report(w io.Writer) {
 	if len(recs) > 0 {
 		fmt.Fprintln(w, table())
 	}
+	var restartRows []string
+	for _, r := range restarts {
+		restartRows = append(restartRows, r.String())
+	}
 	for _, t := range []struct {
 		head string
 		rows []string
@@ -26,7 +32,10 @@ func report(w io.Writer) {
 		{"| test | clients | depth | ratio within a repetition | op/s: median (95 % interval) | p99 | repetitions |", ratios(recs)},
 		{"| system | clients | op/s under strace | node 1: calls per op | node 2 | node 3 |", fsyncs},
 		{"| system | test | median ms without writes | each, ms |", failovers},
-		{"| system | keys | load op/s | load: server CPU s | RSS of all nodes MiB | disk of all nodes MiB | all nodes killed -> first linearizable read ms | -> first write ms |", restarts},
+		{"| system | budget MiB | % full | s | op/s | over the first row | disk bytes per byte, each node | errors | snapshots | aborted | peak RSS of a node MiB (of the budget) | nodes exited |", fulls},
+		{"| system | values MiB | missed by a follower MiB | snapshots it fetched | its start -> caught up ms |", catchUps},
+		{"| system | keys | load s | load: server CPU s | RSS of all nodes MiB | peak RSS MiB | disk of all nodes MiB | updates | all nodes killed -> first linearizable read ms | -> first write ms |", restartRows},
+		{"| ratio within a repetition | time to load: median (95 % interval) | RSS | restart until the first write |", restartRatios(restarts)},
 	} {
 		if len(t.rows) > 0 {
 			fmt.Fprintf(w, "%s\n%s|\n%s\n\n", t.head, strings.Repeat("|---", strings.Count(t.head, "|")-1), strings.Join(t.rows, "\n"))

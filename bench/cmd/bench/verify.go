@@ -17,16 +17,24 @@ var errNoQuorumRead = errors.New("no read was confirmed by a quorum")
 // verified runs a load and checks that the cluster did the work that lc claims: every node
 // stored the writes, and linearizable reads asked a quorum.
 func (c *cluster) verified(lc load.Config, run func(load.Config) (load.Result, error)) (load.Result, error) {
-	written, rounds := c.written(), c.readRounds()
+	before, err := c.written()
+	if err != nil {
+		return load.Result{}, err
+	}
+	rounds := c.readRounds()
 	r, err := run(lc)
+	if err != nil {
+		return r, err
+	}
+	after, err := c.written()
 	if err != nil {
 		return r, err
 	}
 	if r.Ops == 0 {
 		return r, fmt.Errorf("no request succeeded: %s", r.FirstError)
 	}
-	for i, w := range c.written() {
-		if lc.ReadPct < 100 && w == written[i] {
+	for i, w := range after {
+		if lc.ReadPct < 100 && w == before[i] {
 			return r, fmt.Errorf("node %d wrote nothing to disk (-keep keeps its log)", i+1)
 		}
 	}
@@ -42,11 +50,18 @@ func (c *cluster) readRounds() (sum float64) {
 		return 0
 	}
 	for _, n := range c.nodes {
-		v, err := metric(fmt.Sprintf("http://127.0.0.1:%d/metrics", n.HTTPPort), c.s.ReadMetric)
-		check(err)
-		sum += v
+		sum += n.metric(c.s.ReadMetric)
 	}
 	return sum
+}
+
+func (n *node) metricsURL() string { return fmt.Sprintf("http://127.0.0.1:%d/metrics", n.HTTPPort) }
+
+// metric returns one of the node's metrics, and ends the bench if it cannot.
+func (n *node) metric(name string) float64 {
+	v, err := metric(n.metricsURL(), name)
+	check(err)
+	return v
 }
 
 // metric returns the value of a Prometheus metric without labels.

@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os/exec"
 	"testing"
@@ -36,9 +35,8 @@ func startRaftkv(t *testing.T) *cluster {
 		}
 	}
 	// A new cluster sets its memory limit after a quorum read, which must not count as one of a run.
-	url := fmt.Sprintf("http://127.0.0.1:%d/metrics", c.nodes[0].HTTPPort)
 	for tick, end := time.Tick(10*time.Millisecond), time.Now().Add(time.Minute); (<-tick).Before(end); {
-		if limit, _ := metric(url, "raftkv_data_limit_bytes"); limit > 0 {
+		if limit, _ := metric(c.nodes[0].metricsURL(), "raftkv_data_limit_bytes"); limit > 0 {
 			return c
 		}
 	}

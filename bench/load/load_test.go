@@ -1,0 +1,61 @@
+package load
+
+import (
+	"bufio"
+	"io"
+	"net"
+	"strings"
+	"testing"
+)
+
+// serveSets answers the SETs of one connection with reply, and returns its address. Values must be empty.
+func serveSets(t *testing.T, reply func(key string) string) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		c, err := l.Accept()
+		if err != nil {
+			return
+		}
+		defer c.Close()
+		for lines := bufio.NewScanner(c); lines.Scan(); {
+			if strings.HasPrefix(lines.Text(), "k") {
+				io.WriteString(c, reply(lines.Text())+"\r\n")
+			}
+		}
+	}()
+	return l.Addr().String()
+}
+
+func TestEveryErrorReplyOfAPipelineIsCountedByKind(t *testing.T) {
+	addr := serveSets(t, func(key string) string {
+		switch key[len(key)-1] {
+		case '1', '2':
+			return "-OOM no memory"
+		case '3':
+			return "-BUSY try again"
+		}
+		return "+OK"
+	})
+	r, err := Run(Config{Proto: "resp", Addrs: []string{addr}, Clients: 1, Depth: 16, Keys: 30, Seq: true})
+	if want := "BUSY 3, OOM 6"; err != nil || r.ErrorKinds != want {
+		t.Errorf("errors %q, want %q: %v", r.ErrorKinds, want, err)
+	}
+}
+
+func TestCountedRunStaysInItsKeys(t *testing.T) {
+	keys := make(chan string, 1000)
+	addr := serveSets(t, func(key string) string { keys <- key; return "+OK" })
+	r, err := Run(Config{Proto: "resp", Addrs: []string{addr}, Clients: 1, Depth: 16, Keys: 3, Count: 100})
+	if err != nil || r.Ops != 100 || len(keys) != 100 || r.ErrorKinds != "" {
+		t.Fatalf("%d operations, %d received, want 100; errors %q: %v", r.Ops, len(keys), r.ErrorKinds, err)
+	}
+	for range 100 {
+		if key := <-keys; key > "k000000000000002" {
+			t.Fatalf("wrote %s, which is none of the first 3 keys", key)
+		}
+	}
+}
