@@ -69,8 +69,7 @@ type lane struct {
 	last    raft.EntryID // last local proposal
 	shown   raft.Index   // highest index that this connection was shown
 
-	answeredBy uint64 // returns.batch that answered a write of it; 0 since it has come again
-	readIn     uint64 // readers.period of its last read; 0 if it has written since
+	batching batchClient
 
 	renewed   uint64 // earliest deadline of waiting requests, see Replica.succeeded
 	notBefore uint64 // tick of the next attempt after a refused one

@@ -11,20 +11,15 @@ func (r *Replica) onWrite(w *raft.Write) {
 		assert(false, "write %d while %d are under way", w.Seq, len(r.writing))
 	}
 	r.writing = append(r.writing, w.Seq)
-	r.unwritten, r.heldAt, r.heldSince = 0, r.tick, r.now
-	r.readers.wrote()
 	bytes, config := 0, w.Reset
 	for i := range w.Entries {
 		e := &w.Entries[i]
 		bytes += len(e.Data)
 		config = config || e.Type == raft.EntryConfig
 	}
-	if n := len(w.Entries); n > 0 {
-		r.given = w.Entries[n-1].Index
-		if r.leads() {
-			r.returns.wrote(r.now, r.given, bytes)
-			r.commits.began(uint64(w.Entries[0].Index), uint64(r.given), uint64(r.handed), r.now)
-		}
+	r.batcher.onDiskWrite(r.now, r.tick, w.Entries, bytes, r.leads())
+	if n := len(w.Entries); n > 0 && r.leads() {
+		r.commits.began(uint64(w.Entries[0].Index), uint64(w.Entries[n-1].Index), uint64(r.handed), r.now)
 	}
 	r.metrics.Writes.Add(1)
 	r.metrics.WriteEntries.Add(uint64(len(w.Entries)))

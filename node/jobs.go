@@ -115,7 +115,7 @@ func (r *Replica) onApplied(j *Job) {
 		r.settled(&t.op, t.id.Index)
 	}
 	r.answerScripts()
-	r.returns.applied(r.now, r.applied)
+	r.batcher.onApplied(r.now, r.applied)
 	r.noteLevel(j.level, before)
 	for _, v := range j.verified {
 		r.onVerified(v)

@@ -188,7 +188,7 @@ func (r *Replica) propose(c *Conn, o *op, want mode) bool {
 		r.queueScript(c, want)
 		return true
 	case r.scripts.closed:
-		r.returns.proposed(l) // it has come again
+		r.batcher.onReturn(&l.batching)
 		return false
 	}
 	if r.spared(o.req.Data) {
@@ -206,10 +206,9 @@ func (r *Replica) propose(c *Conn, o *op, want mode) bool {
 		l.mode, l.last = want, id
 		l.writes++
 		r.writes++
-		r.returns.proposed(l)
-		r.readers.proposed(l)
+		r.batcher.onWrite(&l.batching)
 		r.tickets.add(id, taken)
-		r.unwritten += len(taken.req.Data)
+		r.batcher.onProposed(len(taken.req.Data))
 		r.metrics.Proposals.Add(1)
 		return true
 	case errors.Is(err, raft.ErrBusy):
@@ -266,7 +265,7 @@ func (r *Replica) settled(o *op, index raft.Index) {
 		l := &o.conn.lane
 		l.shown = max(l.shown, index)
 		r.succeeded(l, o.seq)
-		r.returns.answer(l, index)
+		r.batcher.onReply(&l.batching, index)
 		r.writeEnded(o.conn)
 	}
 }

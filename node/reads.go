@@ -68,7 +68,9 @@ func (r *Replica) startRead(c *Conn, want mode) bool {
 	// It enters the applier's queue before any later entry, and so is evaluated
 	// before any later write of its connection.
 	r.queueRead(&o, index, g.id)
-	r.readers.read(l)
+	if l.writes == 0 {
+		r.batcher.onRead(&l.batching)
+	}
 	r.metrics.Reads.Add(1)
 	return true
 }

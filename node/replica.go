@@ -27,13 +27,8 @@ type Replica struct {
 	soft  raft.Soft
 
 	// The disk.
-	writing    []uint64      // seqs of the writes under way
-	given      raft.Index    // last entry in a write
-	unwritten  int           // bytes of requests that were proposed since
-	heldAt     uint64        // tick of the last write
-	heldSince  time.Duration // when that was
-	returns    returns
-	readers    readers
+	writing    []uint64 // seqs of the writes under way
+	batcher    batcher
 	commits    commits
 	wrote      uint64 // highest seq on disk
 	space      Space
@@ -230,7 +225,7 @@ func (r *Replica) Flush() {
 		room := raft.Room{
 			Write:   len(r.writing) < r.cfg.Raft.MaxWrites,
 			Install: r.fetch.room(r.tick),
-			Hold:    !r.scripts.closed && r.gathers(),
+			Hold:    !r.scripts.closed && r.holdsBatch(),
 		}
 		if r.jobs < r.cfg.MaxJobs && len(r.job.entries) == 0 {
 			room.Apply = r.cfg.ApplyBytes

@@ -113,7 +113,7 @@ func (r *Replica) queueScript(c *Conn, want mode) {
 	l.mode = want
 	l.writes++
 	r.writes++
-	r.returns.proposed(l)
+	r.batcher.onReturn(&l.batching)
 	r.scripts.add(&o, &l.scripting)
 }
 
@@ -131,7 +131,7 @@ func (r *Replica) lookAtScripts() {
 	}
 	s.closed = true
 	last := r.core.Last()
-	if r.applied != last.Index || r.returns.awaited(r.now, r.given) {
+	if r.applied != last.Index || r.batcher.awaitsClients(r.now) {
 		return
 	}
 	slices.SortStableFunc(s.waiting, func(a, b *op) int { return cmp.Compare(a.turn, b.turn) })
@@ -170,7 +170,7 @@ func (r *Replica) prepareScript(run *scriptRun) bool {
 		r.refuseRun(run, 0, err)
 		return false
 	}
-	r.unwritten += len(command)
+	r.batcher.onProposed(len(command))
 	r.runAgain(run.ops)
 	return true
 }
@@ -206,7 +206,7 @@ func (r *Replica) proposeScripts(run *scriptRun) {
 			assert(id.Index == last.Index+1, "what a script did stands at %v, behind %v", id, last)
 			last = id
 			r.tickets.add(id, *o)
-			r.unwritten += len(ran.Entry)
+			r.batcher.onProposed(len(ran.Entry))
 			r.metrics.Scripts.Add(1)
 		}
 		r.scriptStarted(o, last)

@@ -167,7 +167,7 @@ func (r *Replica) onForward(ev Packet, boot uint64, d *packetReader) {
 			r.refuseForward(ev.From, boot, id, n, ErrBusy)
 		default:
 			r.serve.open += n
-			r.returns.forwarded()
+			r.batcher.onForward()
 			f := &served{forwardID: forwardID{ev.From, boot, id}, term: term, left: n, replies: make([]Reply, n), cmds: cmds}
 			f.tagged = n > 0 && len(r.untagged(cmds[0])) < len(cmds[0])
 			r.serve.active[f.forwardID] = true
@@ -219,7 +219,7 @@ func (r *Replica) proposeForward(f *served) {
 		f.next++
 		o.req = Request{}
 		r.tickets.add(id, o)
-		r.unwritten += len(data)
+		r.batcher.onProposed(len(data))
 		r.metrics.Served.Add(1)
 	}
 	f.cmds = nil
@@ -266,7 +266,7 @@ func (r *Replica) servedOne(o *op, p Reply) {
 		delete(r.serve.active, f.forwardID)
 		r.serve.answer(f)
 		if p.Outcome == Applied {
-			r.returns.answerForward(p.Index)
+			r.batcher.onForwardReply(p.Index)
 		}
 	}
 }

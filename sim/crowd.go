@@ -11,7 +11,7 @@ import (
 // A crowd is clients that do nothing most of the time, and then all write to the
 // leader at once, each again as soon as it is answered: a rush. Under one a leader
 // keeps commands back, until what it has written is answered and then until most
-// have come again (node/gather.go). Some stray meanwhile, and it ends at once for all.
+// have come again (node/batcher.go). Some stray meanwhile, and it ends at once for all.
 
 // rush is one that is under way.
 type rush struct {
@@ -87,7 +87,7 @@ type held struct {
 }
 
 // keepsBack looks whether a leader keeps commands back that its disk would take, and
-// that this ends: it lasts two ticks or half a second at most (node/gather.go).
+// that this ends: it lasts two ticks or half a second at most (node/batcher.go).
 func (h *host) keepsBack() {
 	v, w := &h.view, h.w
 	if !h.up || h.fatal != nil || v.role != raft.Leader || v.last.Index <= h.given || h.toldOf < h.asked || h.space.Full {

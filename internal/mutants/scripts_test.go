@@ -31,7 +31,7 @@ var scriptMutants = []mutant{
 		{"	if outer.Op == OpEffects {", "	if false {"},
 	}, []string{"statemachine TestScriptsAndTheLog"}},
 	{"a write comes between a script and what it saw", "while scripts wait nothing new is proposed", "node/pump.go", []edit{
-		{"	case r.scripts.closed:\n		r.returns", "	case false:\n		r.returns"},
+		{"	case r.scripts.closed:\n		r.batcher", "	case false:\n		r.batcher"},
 	}, []string{"node TestNothingComesBetweenAScriptAndWhatItSaw"}},
 	{"a forwarded write comes between", "while scripts wait nothing new is proposed", "node/serving.go", []edit{
 		{"			if r.scripts.closed && !r.forwardJoinsScripts(f) {", "			if false {"},
@@ -40,7 +40,7 @@ var scriptMutants = []mutant{
 		{"	return r.scripts.closed\n", "	return false\n"},
 	}, []string{"node TestNothingComesBetweenAScriptAndWhatItSaw"}},
 	{"scripts run before all is applied", "scripts see all that was proposed before them", "node/scripts.go", []edit{
-		{"	if r.applied != last.Index || r.returns", "	if r.returns"},
+		{"	if r.applied != last.Index || r.batcher", "	if r.batcher"},
 		{"base: last, now", "base: raft.EntryID{Term: last.Term, Index: r.applied}, now"},
 		{"run.void.Load() || r.core.Last() != run.base", "run.void.Load()"},
 		{"			assert(id.Index == last.Index+1, \"what a script did stands at %v, behind %v\", id, last)\n", ""},

@@ -57,11 +57,11 @@ var simMutants = []mutant{
 	{"a feed forgets that it jumped over changes", "a subscriber sees every change, or is told of the gap", "server/feed/hub.go", []edit{
 		{"		h.last = End(c.Index)\n		h.floor.Store(uint64(c.Index))\n", "		h.last = End(c.Index)\n"},
 	}, []string{replicas}},
-	{"commands wait for ever for clients to come again", "a leader keeps commands back no longer than a batch takes", "node/gather.go", []edit{
-		{"		(r.tick <= r.heldAt+1 || r.now-r.heldSince < min(2*r.returns.usual, gatherMost)) &&\n", ""},
+	{"commands wait for ever for clients to come again", "a leader keeps commands back no longer than a batch takes", "node/batcher.go", []edit{
+		{"timedOut := l.tick", "timedOut := false && l.tick"},
 	}, []string{replicas}},
-	{"clients that come again are never awaited", "a leader waits for clients that come again at once", "node/gather.go", []edit{
-		{"return s.watching && s.good >= gatherTrust && s.last == last", "return false"},
+	{"clients that come again are never awaited", "a leader waits for clients that come again at once", "node/batcher.go", []edit{
+		{"return s.active && b.streak >= minStreak && s.last == b.last", "return false"},
 	}, []string{"node TestClientsThatComeAgainAreAwaited", replicas}},
 	{"a session that is used stays old", "the session that was used longest ago goes", "statemachine/sessions.go", []edit{
 		{"	s.lasting.Add(e.head())\n	s.unlink(e)\n	s.link(e)\n", "	s.lasting.Add(e.head())\n"},

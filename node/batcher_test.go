@@ -19,20 +19,20 @@ func TestWritesGather(t *testing.T) {
 		}
 	}
 	var ks []*client
-	for range 2 * gatherOpen {
+	for range 2 * minClients {
 		ks = append(ks, h.client())
 	}
 	start := h.r.metrics.Writes.Load()
 	c.cut = func(from, to raft.NodeID) bool { return to == 1 } // no acknowledgement comes
-	for _, k := range ks[:gatherOpen-1] {
+	for _, k := range ks[:minClients-1] {
 		k.submit("a")
 		c.settle()
 	}
-	writes("few clients", start, gatherOpen-1)
-	ks[gatherOpen-1].submit("a")
+	writes("few clients", start, minClients-1)
+	ks[minClients-1].submit("a")
 	c.settle()
 	start = h.r.metrics.Writes.Load()
-	for _, k := range ks[gatherOpen:] {
+	for _, k := range ks[minClients:] {
 		k.submit("b")
 		c.settle()
 	}
@@ -97,8 +97,8 @@ func testClientsAreAwaited(t *testing.T, at raft.NodeID, patience time.Duration)
 			t.Fatal("the halves take turns for ever")
 		}
 	}
-	if rounds < gatherTrust {
-		t.Errorf("awaited in round %d, want trust after %d", rounds, gatherTrust)
+	if rounds < minStreak {
+		t.Errorf("awaited in round %d, want trust after %d", rounds, minStreak)
 	}
 	entries := h.r.metrics.WriteEntries.Load()
 	send(1 - turn)
@@ -130,21 +130,21 @@ func testClientsAreAwaited(t *testing.T, at raft.NodeID, patience time.Duration)
 
 // Independent arrivals at a follower look like returning clients, so a wait in vain must not recur soon.
 func TestWaitingForRemoteClientsBacksOff(t *testing.T) {
-	var s returns
+	var b batcher
 	batch := func(clientsReturn bool) (awaited bool) {
-		s.wrote(0, 1, 100)
-		for range gatherOpen {
-			s.answerForward(1)
+		b.onDiskWrite(0, 0, []raft.Entry{{EntryID: raft.EntryID{Index: 1}}}, 100, true)
+		for range minClients {
+			b.onForwardReply(1)
 		}
-		s.applied(time.Millisecond, 1)
-		awaited = s.awaited(time.Millisecond, 1)
-		for i := 0; clientsReturn && i < gatherOpen; i++ {
-			s.forwarded()
+		b.onApplied(time.Millisecond, 1)
+		awaited = b.awaitsClients(time.Millisecond)
+		for i := 0; clientsReturn && i < minClients; i++ {
+			b.onForward()
 		}
-		s.awaited(time.Second, 1)
+		b.awaitsClients(time.Second)
 		return awaited
 	}
-	for _, batches := range []int{gatherTrust, gatherTrust + remoteDistrust} {
+	for _, batches := range []int{minStreak, minStreak + remotePenalty} {
 		for i := range batches {
 			if batch(true) {
 				t.Fatalf("awaited after %d batches, want %d", i, batches)
@@ -160,7 +160,7 @@ func TestFewWritesGatherAmongManyReads(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	h := c.elect(1)
 	c.cut = func(_, to raft.NodeID) bool { return to == 1 }
-	for range gatherOpen {
+	for range minClients {
 		h.r.onSubmitted(h.client().conn, []Request{{Kind: Read, Data: []byte("r")}})
 	}
 	before := h.metrics.Writes.Load()
@@ -175,22 +175,22 @@ func TestFewWritesGatherAmongManyReads(t *testing.T) {
 
 // A large batch is full enough: nobody is awaited behind one, nor behind the next small ones.
 func TestLargeBatchesAwaitNobody(t *testing.T) {
-	var s returns
-	lanes := make([]lane, gatherOpen)
+	var b batcher
+	clients := make([]batchClient, minClients)
 	batch := func(last raft.Index, bytes int) bool {
-		s.wrote(0, last, bytes)
-		for i := range lanes {
-			s.answer(&lanes[i], last)
+		b.onDiskWrite(0, 0, []raft.Entry{{EntryID: raft.EntryID{Index: last}}}, bytes, true)
+		for i := range clients {
+			b.onReply(&clients[i], last)
 		}
-		s.applied(time.Millisecond, last)
-		awaited := s.awaited(time.Millisecond, last)
-		for i := range lanes {
-			s.proposed(&lanes[i])
+		b.onApplied(time.Millisecond, last)
+		awaited := b.awaitsClients(time.Millisecond)
+		for i := range clients {
+			b.onWrite(&clients[i])
 		}
-		s.awaited(time.Millisecond, last)
+		b.awaitsClients(time.Millisecond)
 		return awaited
 	}
-	for i := range gatherTrust {
+	for i := range minStreak {
 		if batch(raft.Index(i+1), 100) {
 			t.Errorf("awaited behind batch %d", i+1)
 		}
@@ -198,7 +198,7 @@ func TestLargeBatchesAwaitNobody(t *testing.T) {
 	if !batch(10, 100) {
 		t.Error("not awaited though they always came")
 	}
-	if batch(11, awaitBytes) || batch(12, 100) {
+	if batch(11, largeBatchBytes) || batch(12, 100) {
 		t.Error("awaited behind a large batch")
 	}
 }
@@ -210,7 +210,7 @@ func TestBatchesOfFarNodesAreWaitedFor(t *testing.T) {
 	h := c.elect(1)
 	const took = 50 * time.Millisecond
 	var ks []*client
-	for range 2 * gatherOpen {
+	for range 2 * minClients {
 		ks = append(ks, h.client())
 	}
 	far := func(from, to raft.NodeID) bool { return to == 1 }
@@ -238,12 +238,53 @@ func TestBatchesOfFarNodesAreWaitedFor(t *testing.T) {
 	}
 	h.r.now += took // nobody is awaited any more
 	c.cut = far
-	send(ks[:gatherOpen])
+	send(ks[:minClients])
 	before := h.r.metrics.Writes.Load()
-	send(ks[gatherOpen:])
+	send(ks[minClients:])
 	if got := h.r.metrics.Writes.Load() - before; got != 0 {
 		t.Fatalf("%d writes while a batch is under way", got)
 	}
 	waited("five ticks, as long as a batch takes", took, 5, 0)
 	waited("twice as long", took, 1, 1)
+}
+
+func TestWritesWaitAmongManyReaders(t *testing.T) {
+	for _, tc := range []struct {
+		name                    string
+		readers, mixed, writers int
+		wait                    bool
+	}{
+		{"readers turn to writing", manyReaders, 2, 0, true},
+		{"few readers", manyReaders - 1, 2, 0, false},
+		{"one writer", manyReaders, 1, 0, false},
+		{"the writers never read", manyReaders, 0, 4, false},
+		{"most are writing", manyReaders, manyReaders + 1, 0, false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			c := newCluster(t, 3, nil)
+			h := c.elect(1)
+			h.client().submit("first")
+			c.settle()
+			var conns []*Conn
+			for range tc.readers + tc.mixed + tc.writers {
+				conns = append(conns, h.client().conn)
+			}
+			for _, conn := range conns[:tc.readers+tc.mixed] {
+				h.r.onSubmitted(conn, []Request{{Kind: Read, Data: []byte("r")}, {Kind: Read, Slot: 1, Data: []byte("r")}})
+			}
+			c.settle()
+			h.r.now += writeSpacing - 1
+			for _, conn := range conns[tc.readers:] {
+				h.r.onSubmitted(conn, []Request{{Kind: Write, Slot: 2, Data: []byte("w")}})
+			}
+			c.settle()
+			if waiting := h.r.writes > 0; waiting != tc.wait {
+				t.Errorf("writes are waiting: %t, want %t", waiting, tc.wait)
+			}
+			h.r.now++
+			if c.settle(); h.r.writes > 0 {
+				t.Errorf("%d writes still wait after %v", h.r.writes, writeSpacing)
+			}
+		})
+	}
 }
