@@ -19,8 +19,16 @@ type sealedLog struct {
 	dir  string
 	view atomic.Pointer[sealedView]
 
-	mu     sync.Mutex          // held during a read
-	cached weak.Pointer[image] // the segment of the last read, until the next garbage collection
+	mu sync.Mutex // held during a read
+	// A segment is loaded whole and read span by span. Two are cached, because that many followers can lag in a
+	// cluster of five, and because two take at most half of the memory that a node with a long log has for it.
+	cache [2]cachedSegment
+}
+
+// cachedSegment keeps a segment until the next garbage collection.
+type cachedSegment struct {
+	image    weak.Pointer[image]
+	finished bool // the last read reached its end
 }
 
 // sealedView says which segment holds which entries. It never changes.
@@ -46,12 +54,12 @@ func (b *Bolt) Read(from, to raft.Index) ([]raft.Entry, error) { return b.reader
 
 func (l *sealedLog) readRange(from, to raft.Index) ([]raft.Entry, error) {
 	v := l.view.Load()
-	end := min(v.end, to+1)
+	end := v.end
 	for _, s := range slices.Backward(v.segments) {
-		if s.from <= from && from < end {
-			entries, err := l.read(s.number, from, end)
+		if s.from <= from && from < min(end, to+1) {
+			entries, err := l.read(s.number, from, min(end, to+1), to+1 >= end)
 			if err != nil {
-				return nil, fmt.Errorf("read entries %d to %d of the log in %s: %w", from, end-1, l.dir, err)
+				return nil, fmt.Errorf("read entries %d to %d of the log in %s: %w", from, min(end-1, to), l.dir, err)
 			}
 			return entries, nil
 		}
@@ -60,11 +68,28 @@ func (l *sealedLog) readRange(from, to raft.Index) ([]raft.Entry, error) {
 	return nil, fmt.Errorf("read entry %d of the log in %s: it is in no sealed segment: %w", from, l.dir, ErrMisuse)
 }
 
-func (l *sealedLog) read(number uint64, from, end raft.Index) ([]raft.Entry, error) {
+// slotFor returns the slot that holds a segment, or else the one to load it into. A finished segment is replaced
+// first, so that a single reader reuses one buffer. More readers than slots share the last one.
+func (l *sealedLog) slotFor(number uint64) *cachedSegment {
+	for _, fits := range []func(cachedSegment) bool{
+		func(c cachedSegment) bool { s := c.image.Value(); return s != nil && s.number == number },
+		func(c cachedSegment) bool { return c.finished },
+		func(c cachedSegment) bool { return c.image.Value() == nil },
+	} {
+		if i := slices.IndexFunc(l.cache[:], fits); i >= 0 {
+			return &l.cache[i]
+		}
+	}
+	return &l.cache[len(l.cache)-1]
+}
+
+// read returns the entries from from to end-1 of a segment. finishes says that they are its last ones.
+func (l *sealedLog) read(number uint64, from, end raft.Index, finishes bool) ([]raft.Entry, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := l.cached.Value()
-	l.cached = weak.Pointer[image]{}
+	slot := l.slotFor(number)
+	s := slot.image.Value()
+	*slot = cachedSegment{}
 	if s == nil || s.number != number {
 		var buf []byte
 		if s != nil {
@@ -82,6 +107,6 @@ func (l *sealedLog) read(number uint64, from, end raft.Index) ([]raft.Entry, err
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", segmentName(number), err)
 	}
-	l.cached = weak.Make(s)
+	*slot = cachedSegment{weak.Make(s), finishes}
 	return entries, nil
 }

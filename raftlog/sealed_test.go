@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"runtime/debug"
+	"slices"
 	"testing"
 
 	"github.com/raftkv/raftkv/internal/testenv"
@@ -162,4 +164,39 @@ func TestSparesAreReleased(t *testing.T) {
 	testenv.Eventually(t, "spares", func() bool { b.hand(); return spares() >= 4 })
 	b.LimitSpares(0)
 	testenv.Eventually(t, "the spares to be deleted", func() bool { return spares() == 0 })
+}
+
+// Followers that catch up in different segments must not make each other load a segment again.
+func TestTwoReadersKeepTheirSegments(t *testing.T) {
+	b, _ := withSealed(t, 5)
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection empties the cache
+	// read reads one entry. It deletes the file, so that a second load of the segment fails.
+	read := func(index raft.Index) {
+		t.Helper()
+		if got, err := b.Read(index, index); err != nil || got[0].Index != index {
+			t.Fatalf("entry %d: %v", index, err)
+		}
+		if k := slices.IndexFunc(b.sealed, func(s sealed) bool { return s.from == index }); k >= 0 {
+			if err := os.Remove(filepath.Join(b.dir, segmentName(b.sealed[k].number))); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for slow, fast := b.sealed[0].from, b.sealed[2].from; slow < b.sealed[2].from && fast <= b.Sealed(); slow, fast = slow+1, fast+1 {
+		read(slow)
+		read(fast)
+	}
+}
+
+func TestOneReaderHoldsOneSegment(t *testing.T) {
+	b, _ := withSealed(t, 3)
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	for index := raft.Index(1); index <= b.Sealed(); index++ {
+		if _, err := b.Read(index, index); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if b.reader.cache[1].image.Value() != nil {
+		t.Error("a second segment is in memory")
+	}
 }
