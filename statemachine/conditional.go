@@ -29,7 +29,7 @@ func init() {
 		{op: OpMSetEx, name: "msetex", level: 6, class: classWrite, flags: FlagIn | FlagAt | FlagKeepTTL | FlagNX | FlagXX, least: 2, most: unbounded, step: 2,
 			edits: noKeys, growth: addsArguments, undo: undoKeyPairs, run: (*executor).msetEx},
 		{op: OpDelEx, name: "delex", level: 6, class: classWrite, flags: FlagNot | FlagDigest, least: 2, most: 2, key: anyKey, frees: true,
-			edits: noKeys, growth: addsNothing, undo: undoKey, traits: neverRefused, run: (*executor).delEx},
+			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*executor).delEx},
 		{op: OpDigest, name: "digest", level: 6, class: classRead, least: 1, most: 1, key: stringKey, traits: prefetchValue | searchesBytes, run: (*executor).digest},
 	})
 }
@@ -69,7 +69,7 @@ func (ex *executor) delEx(c *Command, it *item, dst []byte) []byte {
 	case it.Kind() != collection.KindString:
 		return appendError(dst, ErrNotString)
 	}
-	met, fault := ex.st.compare(c.Flags, it, c.Args[1])
+	met, fault := ex.compare(c.Flags, it, c.Args[1])
 	if fault != "" {
 		return appendError(dst, fault)
 	}
@@ -80,7 +80,7 @@ func (ex *executor) delEx(c *Command, it *item, dst []byte) []byte {
 }
 
 // compare reports whether a string, or nil for a missing key, meets the condition IFEQ, IFNE, IFDEQ or IFDNE.
-func (s *state) compare(f Flags, it *item, with []byte) (met bool, fault string) {
+func (ex *executor) compare(f Flags, it *item, with []byte) (met bool, fault string) {
 	equal := false
 	switch {
 	case it == nil:
@@ -89,7 +89,12 @@ func (s *state) compare(f Flags, it *item, with []byte) (met bool, fault string)
 	case len(with) != digestLen:
 		return false, "ERR must be exactly 16 hexadecimal characters"
 	default:
-		equal = bytes.EqualFold(s.digestOf(it), with)
+		// Hashing counts as a search (searchlimit.go). The trait searchesBytes would also count every plain SET.
+		if fault = ex.goThrough(0); fault != "" {
+			return false, fault
+		}
+		ex.steps += it.Size() / searchedBytes
+		equal = bytes.EqualFold(ex.st.digestOf(it), with)
 	}
 	return equal == (f&FlagNot == 0), ""
 }

@@ -62,3 +62,27 @@ func TestShortSearchesOfALongListAreNotRefused(t *testing.T) {
 	}
 	r.expectPrefix(block(OpBlock, nil, removals...), fmt.Sprint(slices.Repeat([]int{1}, 9)))
 }
+
+// IFDEQ and IFDNE hash the whole value, as DIGEST does, for an argument of 16 bytes.
+func TestRepeatedDigestConditionsCountAgainstRequestElements(t *testing.T) {
+	r, _ := withLongSearches(t, level)
+	write, other := cmd(OpIncrBy, "n").with(1), strings.Repeat("0", digestLen)
+	for _, c := range []Command{cmd(OpDelEx, "bits", other).with(0, FlagDigest), cmd(OpSet, "bits", "v", other).with(0, FlagEq|FlagDigest)} {
+		for n := 1; n <= 2; n++ {
+			commands := append([]Command{write}, slices.Repeat([]Command{c}, n)...)
+			before := r.query(cmd(OpGet, "n"))
+			_, inScript := r.script(r.inPlaceView(), commands...)
+			for i, got := range []string{inScript, r.do(block(OpBlock, nil, commands...))} {
+				if strings.Contains(got, "(request-elements)") != (n == 2) {
+					t.Errorf("%d times %v, request %d: %.200s", n, c.Op, i, got)
+				}
+			}
+			if changed := r.query(cmd(OpGet, "n")) != before; changed != (n == 1) {
+				t.Errorf("%d times %v: the write took effect: %v", n, c.Op, changed)
+			}
+		}
+		if got := r.do(c); strings.HasPrefix(got, "-") {
+			t.Errorf("%v alone: %s", c.Op, got)
+		}
+	}
+}

@@ -72,7 +72,7 @@ func (ex *executor) set(c *Command, _ *item, dst []byte) []byte {
 	it := s.FindForWrite(key)
 	met := allowsPresence(c.Flags, it != nil)
 	if c.Flags&FlagEq != 0 {
-		if met, fault = s.compare(c.Flags, it, c.Args[2]); fault != "" {
+		if met, fault = ex.compare(c.Flags, it, c.Args[2]); fault != "" {
 			return appendError(dst, fault)
 		}
 	}
