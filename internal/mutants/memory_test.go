@@ -108,24 +108,30 @@ var memoryMutants = []mutant{
 		{" || size > runBytes", ""},
 	}, []string{"server/resp TestLargeResultsEndARunOfScripts"}},
 	{"stalled clients keep their replies", "replies stay within their share", "server/resp/conn.go", []edit{
-		{"\tc.shedReplies(replies)\n", ""},
+		{"if size >= memory.Unit {", "if size < 0 {"},
 	}, []string{"server/resp TestStalledClientIsClosedForAPromptOne"}},
 	{"every pipeline gets the full window", "queues stay within their share", "server/resp/buffers.go", []edit{
-		{"b.deep.Add(1)", "b.deep.Add(0)"},
+		{"r.intake.deep.Add(1)", "r.intake.deep.Add(0)"},
 	}, []string{"server/resp TestLongPipelinesDivideTheBuffers"}},
-	{"messages ignore pressure", "all shares together fit the budget", "server/resp/backlog.go", []edit{
-		{"b.mustYield(n)", "false"},
-	}, []string{"server/resp TestSlowestSubscriberIsClosedUnderPressure"}},
-	{"incomplete requests ignore pressure", "all shares together fit the budget", "server/resp/buffers.go", []edit{
-		{"overdue = b.exempt", "overdue = nil"},
-	}, []string{"server/resp TestOverdueRequestYieldsOnlyUnderPressure"}},
-	{"HTTP responses ignore pressure", "all shares together fit the budget", "server/httpapi/responses.go", []edit{
-		{"if x.mustYield(need) || ", "if "},
-	}, []string{"server/httpapi TestLargeResponsesAreConvertedOneAtATimeUnderPressure"}},
+	{"messages ignore the hard limit", "clients stay within their pool", "server/resp/backlog.go", []edit{
+		{"if grew {", "if grew && false {"},
+	}, []string{"server/resp TestSlowestSubscriberIsClosedAboveTheHardLimit"}},
+	{"the largest client is closed", "a client that reads is not closed for one that does not", "internal/memory/pool.go", []edit{
+		{"float64(waited+time.Millisecond)", "float64(time.Millisecond)"},
+	}, []string{"internal/memory TestReaderOutlivesSmallerStalledClients"}},
+	{"reading is no progress", "a client that reads is not closed for one that does not", "server/resp/write.go", []edit{
+		{"Progress(memory.Replies, memory.Messages)", "Progress(memory.Messages)"},
+	}, []string{"server/resp TestClientThatReadsALargeReplyOutlivesAStalledOne"}},
+	{"a blocked client counts as stalled", "a client that waits is not closed for one that does not read", "server/resp/conn.go", []edit{
+		{"Excuse(memory.Input)", "Progress(memory.Input)"},
+	}, []string{"server/resp TestWorkerThatBlocksAfterALargeRequestIsNotStalled"}},
+	{"HTTP responses ignore the soft limit", "clients stay within their pool", "internal/memory/pool.go", []edit{
+		{"free <= -own ||", "free <= -own && false ||"},
+	}, []string{"server/httpapi TestFullPoolRefusesOnlyLargeRequests"}},
 	{"the flight recorder keeps old logs", "the log fits its share of the budget", "node/trace.go", []edit{
 		{"		w.bytes += len(data)\n", ""},
 	}, []string{"node TestRecorderReleasesCompactedEntries"}},
-	{"pressure ends at once", "all shares together fit the budget", "cmd/raftkv/internal/daemon/pressure.go", []edit{
+	{"pressure ends at once", "clients stay within their pool", "cmd/raftkv/internal/daemon/pressure.go", []edit{
 		{"now.Add(pressureLasts)", "now.Add(pressureCheckEvery)"},
-	}, []string{"cmd/raftkv/internal/daemon TestSharesShrinkUnderPressure"}},
+	}, []string{"cmd/raftkv/internal/daemon TestPoolShrinksUnderPressure"}},
 }

@@ -8,9 +8,9 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
+	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/server/access"
@@ -58,6 +58,9 @@ type API struct {
 
 	// MustYield reports whether memory is too short to use so many bytes of ResponseBytes. Optional.
 	MustYield func(bytes int64) bool
+	// Pool accounts for the memory of requests, together with that of other servers. Only the raftkv command sets it.
+	// It replaces MustYield, and ResponseBytes then bounds each response.
+	Pool *memory.Pool
 }
 
 func (a API) withDefaults() API {
@@ -73,6 +76,9 @@ func (a API) withDefaults() API {
 	def(&a.WriteTimeout, 30*time.Second)
 	def(&a.BodyTimeout, 30*time.Second)
 	def(&a.Heartbeat, 15*time.Second)
+	if a.Pool == nil {
+		a.Pool = new(memory.Pool)
+	}
 	return a
 }
 
@@ -85,23 +91,21 @@ func def[T int | int64 | time.Duration](v *T, d T) {
 // api serves /v1 with one node.
 type api struct {
 	API
-	times     *node.Times
-	inFlight  *budget       // requests
-	bodies    *budget       // bytes
-	responses *budget       // bytes
-	unsent    *atomic.Int64 // see Server.UnsentBytes
-	scans     *budget
-	backups   *budget
-	stop      <-chan struct{} // closed when the server shuts down
+	times    *node.Times
+	inFlight *budget // requests
+	bodies   *budget // bytes
+	scans    *budget
+	backups  *budget
+	stop     <-chan struct{} // closed when the server shuts down
 }
 
 // maxScans is how many lists may be written at a time: each holds a page in memory.
 const maxScans = 32
 
-func newAPI(a API, times *node.Times, unsent *atomic.Int64, stop <-chan struct{}) *api {
+func newAPI(a API, times *node.Times, stop <-chan struct{}) *api {
 	a = a.withDefaults()
 	return &api{
-		API: a, times: times, unsent: unsent, stop: stop, responses: newBudget(a.ResponseBytes),
+		API: a, times: times, stop: stop,
 		inFlight: newBudget(int64(a.Requests)), bodies: newBudget(a.BodyBytes), scans: newBudget(maxScans), backups: newBudget(maxBackups),
 	}
 }
@@ -119,7 +123,7 @@ const (
 // exchange is one request and its answer.
 type exchange struct {
 	*api
-	w    http.ResponseWriter
+	w    meteredWriter
 	r    *http.Request
 	args url.Values
 	db   statemachine.DB
@@ -129,16 +133,18 @@ type exchange struct {
 	open  bool
 	free  func() // gives back what the body took
 
-	rawString              bool  // a string is sent as it is, not as JSON
-	resultBytes, jsonBytes int64 // see releaseResponse
+	rawString bool // a string is sent as it is, not as JSON
+	account   *memory.Account
 }
 
 // serveV1 routes what begins with /v1. It goes by the escaped path, and so the
 // key is whatever the client wrote: ServeMux would "clean" a//b to another key.
 func (a *api) serveV1(w http.ResponseWriter, r *http.Request) {
-	x := &exchange{api: a, w: w, r: r, free: func() {}}
+	x := &exchange{api: a, r: r, free: func() {}}
+	x.account = a.Pool.Open(x.evict)
+	x.w = meteredWriter{w, x.account}
 	defer func() { x.free() }()
-	defer x.releaseResponse()
+	defer x.account.Close()
 	if f := x.enter(); f != nil {
 		x.fail(f)
 		return
@@ -238,8 +244,8 @@ func (x *exchange) run(kind node.Kind, cmd statemachine.Command) (statemachine.R
 		times = &x.times.Write
 	}
 	defer func(from time.Time) { times.Observe(time.Since(from), 1) }(time.Now())
-	x.releaseResponse()
-	sink := sink{make(chan node.Reply, 1), x.unsent}
+	x.account.Set(memory.Replies, 0)
+	sink := sink{make(chan node.Reply, 1), x}
 	way := x.Backend.Connect(sink)
 	defer way.Close()
 	ctx, cancel := context.WithTimeoutCause(x.r.Context(), x.SubmitTimeout, node.ErrBusy)
@@ -254,7 +260,6 @@ func (x *exchange) run(kind node.Kind, cmd statemachine.Command) (statemachine.R
 		// else knows the outcome, so the wait doesn't end with a client that has gone.
 		select {
 		case reply = <-sink.reply:
-			x.resultBytes = int64(len(reply.Result))
 		case <-x.stop:
 			reply = node.Reply{Outcome: node.Unknown, Err: node.ErrShutdown}
 		}
@@ -284,16 +289,19 @@ func (x *exchange) run(kind node.Kind, cmd statemachine.Command) (statemachine.R
 
 // sink takes the one reply of a request.
 type sink struct {
-	reply  chan node.Reply
-	unsent *atomic.Int64 // charged on delivery, so that the next read sees it
+	reply chan node.Reply
+	x     *exchange
 }
 
 // Deliver implements node.Sink. It never blocks: there is room for the only reply.
 func (s sink) Deliver(replies []node.Reply) {
 	for _, r := range replies {
+		if len(r.Result) >= memory.Unit {
+			s.x.Pool.Shed()
+			s.x.account.Set(memory.Replies, len(r.Result)) // now, so that the next read sees it
+		}
 		select {
 		case s.reply <- r:
-			s.unsent.Add(int64(len(r.Result)))
 		default:
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/raftkv/raftkv/statemachine"
 )
 
-func fresh(t testing.TB) (*memory, *Server) {
+func fresh(t testing.TB) (*memoryNode, *Server) {
 	m := newMemory(feed.Config{})
 	return m, newServer(t, API{Backend: m, Feed: m.hub})
 }

@@ -11,11 +11,8 @@ type budget struct {
 func newBudget(max int64) *budget { return &budget{max: max} }
 
 // take takes n if there is room. One thing larger than everything is let in alone.
-func (b *budget) take(n int64) bool { return b.takeAbove(n, 0) }
-
-// takeAbove is take with a limit that is higher by headroom.
-func (b *budget) takeAbove(n, headroom int64) bool {
-	if now := b.used.Add(n); now-headroom > b.max && now != n {
+func (b *budget) take(n int64) bool {
+	if now := b.used.Add(n); now > b.max && now != n {
 		b.used.Add(-n)
 		return false
 	}

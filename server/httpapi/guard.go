@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/server/access"
 )
@@ -212,12 +213,13 @@ func (x *exchange) body(limit int) ([]byte, *failure) {
 	if size < 0 {
 		size = int64(limit)
 	}
-	if !x.bodies.take(size) {
+	if x.r.ContentLength >= memory.Unit && x.Pool.Free() <= 0 || !x.bodies.take(size) {
 		return nil, busy("the bodies of requests in flight take too much memory (%d bytes)", x.BodyBytes)
 	}
 	x.free = func() { x.bodies.give(size) }
+	x.account.Set(memory.Bodies, int(size))
 	_ = http.NewResponseController(x.w).SetReadDeadline(time.Now().Add(x.BodyTimeout)) // else the server's own holds
-	b, err := io.ReadAll(http.MaxBytesReader(x.w, x.r.Body, int64(limit)))
+	b, err := io.ReadAll(http.MaxBytesReader(x.w.ResponseWriter, x.r.Body, int64(limit)))
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):

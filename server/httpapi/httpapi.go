@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -64,7 +65,6 @@ type Server struct {
 	most   atomic.Int64        // Config.Connections, or what SetConnections made of it
 	debug  atomic.Bool         // Config.Debug, or what SetDebug made of it
 	time   node.Times
-	unsent atomic.Int64
 	looks  *budget       // streams of /status/live
 	stop   chan struct{} // closed when nobody waits for answers any more
 
@@ -138,6 +138,12 @@ func New(ln net.Listener, cfg Config) *Server {
 	def(&cfg.Connections, 10_000)
 	s.SetConnections(cfg.Connections)
 	s.SetDebug(cfg.Debug)
+	s.http.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		if t, ok := c.(*tls.Conn); ok {
+			c = t.NetConn() // closing it does not wait for the client
+		}
+		return context.WithValue(ctx, connKey{}, c)
+	}
 	s.http.ConnState = func(c net.Conn, state http.ConnState) {
 		switch state {
 		case http.StateNew:
@@ -181,7 +187,7 @@ func (s *Server) SetDebug(on bool) { s.debug.Store(on) }
 
 // Attach gives /v1 its node. Until then requests wait for Config.StartTimeout.
 func (s *Server) Attach(a API) {
-	if s.api.Swap(newAPI(a, &s.time, &s.unsent, s.stop)) == nil {
+	if s.api.Swap(newAPI(a, &s.time, s.stop)) == nil {
 		close(s.attached)
 	}
 }

@@ -40,7 +40,8 @@ func TestEscapesCountTowardTheResponseBudget(t *testing.T) {
 		for range 10 {
 			result = statemachine.AppendResult(result, statemachine.Result{Kind: statemachine.ResultBytes, Bytes: []byte(strings.Repeat(element, 10_000))})
 		}
-		x := &exchange{api: &api{API: API{ResponseBytes: 1 << 20}, responses: newBudget(1 << 20)}}
+		x := &exchange{api: newAPI(API{ResponseBytes: 1 << 20}, nil, nil)}
+		x.account = x.Pool.Open(nil)
 		if f := x.reserveJSON(result); (f == nil) != fits {
 			t.Errorf("elements of %q: %v", element, f)
 		}

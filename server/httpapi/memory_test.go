@@ -25,8 +25,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// memory is a node of one, in memory: the real state machine and feed, no log.
-type memory struct {
+// memoryNode is a node of one, in memory: the real state machine and feed, no log.
+type memoryNode struct {
 	// before ends a request instead of running it, if it returns a reply.
 	before func(node.Request) *node.Reply
 	// submit is the error of Submit.
@@ -40,8 +40,8 @@ type memory struct {
 	status  node.Status
 }
 
-func newMemory(c feed.Config) *memory {
-	m := &memory{
+func newMemory(c feed.Config) *memoryNode {
+	m := &memoryNode{
 		machine: statemachine.New(statemachine.DefaultLimits()), hub: feed.New(c, 0), now: time.Unix(1_700_000_000, 0),
 		status: node.Status{Name: "n1", LeaderName: "n2", Members: []node.MemberStatus{{Name: "n1", HTTP: "db1.example.org:6481"}}},
 	}
@@ -49,16 +49,16 @@ func newMemory(c feed.Config) *memory {
 	return m
 }
 
-func (m *memory) Connect(s node.Sink) Submitter { return way{m, s} }
+func (m *memoryNode) Connect(s node.Sink) Submitter { return way{m, s} }
 
-func (m *memory) Status() node.Status {
+func (m *memoryNode) Status() node.Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.status
 }
 
 // pass lets time pass in the log.
-func (m *memory) pass(d time.Duration) {
+func (m *memoryNode) pass(d time.Duration) {
 	m.mu.Lock()
 	m.now = m.now.Add(d)
 	m.mu.Unlock()
@@ -66,11 +66,11 @@ func (m *memory) pass(d time.Duration) {
 }
 
 // apply applies one command of somebody else.
-func (m *memory) apply(c statemachine.Command) {
+func (m *memoryNode) apply(c statemachine.Command) {
 	m.run(node.Request{Kind: node.Write, Data: statemachine.AppendCommand(nil, c)})
 }
 
-func (m *memory) run(r node.Request) node.Reply {
+func (m *memoryNode) run(r node.Request) node.Reply {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.before != nil {
@@ -92,7 +92,7 @@ func (m *memory) run(r node.Request) node.Reply {
 }
 
 // content is every key with its value and version.
-func (m *memory) content() string {
+func (m *memoryNode) content() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	query := func(c statemachine.Command) statemachine.Result {
@@ -111,7 +111,7 @@ func (m *memory) content() string {
 }
 
 type way struct {
-	m *memory
+	m *memoryNode
 	s node.Sink
 }
 

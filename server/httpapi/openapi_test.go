@@ -42,7 +42,7 @@ var good = map[string]string{
 // stage is a fresh store and the request that a case changes.
 type stage struct {
 	t   *testing.T
-	m   *memory
+	m   *memoryNode
 	api API
 	s   *Server
 	r   *http.Request

@@ -17,7 +17,7 @@ import (
 )
 
 // looked is a server that shows the views 1 to 3, and then nothing new until the request ends.
-func looked(t *testing.T) (s *Server, m *memory) {
+func looked(t *testing.T) (s *Server, m *memoryNode) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -2,87 +2,111 @@ package httpapi
 
 import (
 	"context"
+	"math"
+	"net"
 	"net/http"
 	"time"
 
+	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/statemachine"
 )
 
-// A response holds the node's result, which counts toward UnsentBytes, and its conversion to JSON,
-// which counts toward API.ResponseBytes.
+// A request charges its account with its body, the node's result and the conversion of that result to JSON.
 
 const (
-	jsonCopies       = 4        // of a value, while it is converted
-	jsonElementBytes = 128      // per decoded element
-	headerEscapes    = 10       // what escapeBytes counts for the kind and length of an element
-	smallResponse    = 32 << 10 // a conversion below this size is not counted
-	stringElements   = 5        // in the result of OpWhole for a string, with its array
+	jsonCopies       = 4   // of a value, while it is converted
+	jsonElementBytes = 128 // per decoded element
+	headerEscapes    = 10  // what escapeBytes counts for the kind and length of an element
+	stringElements   = 5   // in the result of OpWhole for a string, with its array
 	budgetPoll       = 5 * time.Millisecond
 )
 
-// UnsentBytes returns the size of the node's results that responses in progress hold.
-func (s *Server) UnsentBytes() int64 { return s.unsent.Load() }
+// UnsentBytes returns about how much memory the responses in progress hold.
+func (s *Server) UnsentBytes() int64 {
+	if a := s.api.Load(); a != nil {
+		return a.Pool.Used(memory.Replies)
+	}
+	return 0
+}
+
+// connKey is the context key of a request's net.Conn.
+type connKey struct{}
+
+// evict closes the connection of a response that holds memory which others need.
+func (x *exchange) evict(memory.Kind) {
+	if c, ok := x.r.Context().Value(connKey{}).(net.Conn); ok {
+		c.Close()
+	}
+}
+
+// meteredWriter reports the progress of a response to its account.
+type meteredWriter struct {
+	http.ResponseWriter
+	account *memory.Account
+}
+
+func (w meteredWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w meteredWriter) Write(b []byte) (written int, err error) {
+	for {
+		n, err := w.ResponseWriter.Write(b[written:min(written+watchChunk, len(b))])
+		w.account.Progress(memory.Replies)
+		if written += n; err != nil || written == len(b) {
+			return written, err
+		}
+	}
+}
+
+// stringBytes returns the memory for converting a string. A long one is converted in pieces.
+func stringBytes(length int64) int64 { return jsonCopies * min(length, valuePiece) }
 
 // reserveJSON reserves the memory to convert the result of a read.
 func (x *exchange) reserveJSON(result []byte) *failure {
 	elements := int64(statemachine.CountResults(result))
-	need := jsonCopies*int64(len(result)) + jsonElementBytes*elements
-	if elements > stringElements+1 { // a single string is escaped in pieces
-		need += jsonCopies * max(escapeBytes(result)-headerEscapes*elements, 0)
+	need := stringBytes(int64(len(result)))
+	if elements > stringElements+1 {
+		need = jsonCopies*(int64(len(result))+max(escapeBytes(result)-headerEscapes*elements, 0)) + jsonElementBytes*elements
+		if need >= memory.Unit && need > x.ResponseBytes { // one string is always served, also in a list
+			return refuse(http.StatusRequestEntityTooLarge, "too_large",
+				"the response needs %d bytes of memory, and the memory budget allows %d; read it over the Redis protocol", need, x.ResponseBytes)
+		}
 	}
-	switch {
-	case need < smallResponse || x.rawString && elements <= stringElements:
+	if need < memory.Unit || x.rawString && elements <= stringElements {
 		return nil
-	case need > x.ResponseBytes && elements > stringElements+1: // one string is always served, also in a list
-		return refuse(http.StatusRequestEntityTooLarge, "too_large",
-			"the response needs %d bytes of memory, and the memory budget allows %d; read it over the Redis protocol", need, x.ResponseBytes)
 	}
-	need = min(need, x.ResponseBytes)
-	var headroom int64 // so that stalled watchers and large responses do not block small ones
-	if need <= x.ResponseBytes/16 {
-		headroom = x.ResponseBytes / 4
+	if !x.account.Reserve(int(min(int64(len(result))+need, math.MaxInt)), func(others int64) bool { return x.fits(others, need) }) {
+		return busy("the responses in flight take too much memory (%d bytes)", x.Pool.Used(memory.Replies))
 	}
-	if x.mustYield(need) || !x.responses.takeAbove(need, headroom) {
-		return busy("the responses in flight take too much memory (%d bytes)", x.ResponseBytes)
-	}
-	x.jsonBytes = need
 	return nil
 }
 
-// awaitJSON reserves the memory to convert a value, waiting for it. It returns false if ctx ends first.
+// awaitJSON reserves the memory to send a value to a watcher, waiting for it. It returns false if ctx ends first.
+// Watchers take only about half of the pool, so that they do not cause reads to be refused.
 func (x *exchange) awaitJSON(ctx context.Context, valueBytes int64) bool {
-	need := min(jsonCopies*valueBytes, x.ResponseBytes)
-	if need < smallResponse {
-		return true
-	}
-	for x.mustYield(need) || !x.responses.take(need) {
+	need := min(valueBytes+stringBytes(valueBytes), x.ResponseBytes)
+	for need >= memory.Unit {
+		free := x.Pool.Free()
+		if x.account.Reserve(int(need), func(others int64) bool { return others <= free && x.fits(others, need) }) {
+			break
+		}
+		x.Pool.Evict(memory.Stalled, func() bool { return x.Pool.Used(memory.Replies) > free })
 		select {
 		case <-ctx.Done():
 			return false
 		case <-time.After(budgetPoll):
 		}
 	}
-	x.jsonBytes = need
 	return true
 }
 
-// mustYield reports whether memory is too short for a conversion while the other responses are in progress.
-func (x *exchange) mustYield(need int64) bool {
-	others := x.responses.used.Load()
-	return others > 0 && x.MustYield != nil && x.MustYield(others+need)
-}
-
-// shrinkJSON lowers the reservation to the bytes that remain after the conversion.
-func (x *exchange) shrinkJSON(bytes int64) {
-	if bytes < x.jsonBytes {
-		x.responses.give(x.jsonBytes - bytes)
-		x.jsonBytes = bytes
+// fits applies ResponseBytes and MustYield to a conversion, if the server has a pool of its own.
+func (a *api) fits(others, need int64) bool {
+	if others == 0 || a.Pool.Limits != nil {
+		return true
 	}
-}
-
-// releaseResponse returns the memory of the last result or value.
-func (x *exchange) releaseResponse() {
-	x.unsent.Add(-x.resultBytes)
-	x.responses.give(x.jsonBytes)
-	x.resultBytes, x.jsonBytes = 0, 0
+	var headroom int64 // so that stalled watchers and large responses do not block small ones
+	if need <= a.ResponseBytes/16 {
+		headroom = a.ResponseBytes / 4
+	}
+	return others+need-headroom <= a.ResponseBytes && (a.MustYield == nil || !a.MustYield(others+need))
 }

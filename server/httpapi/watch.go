@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/server/feed"
@@ -175,7 +176,6 @@ func (s *watching) run() *failure {
 				return nil
 			}
 			value := s.event(e)
-			s.shrinkJSON(int64(s.buf.Cap() + len(value)))
 			if len(value) > valuePiece && !s.flushWith(value) {
 				return nil
 			}
@@ -183,7 +183,7 @@ func (s *watching) run() *failure {
 			if s.buf.Len() >= watchChunk && !s.flush() {
 				return nil
 			}
-			s.releaseResponse()
+			s.account.Set(memory.Replies, 0)
 		}
 		clear(events) // they would pin their values
 		s.told = s.sub.After()

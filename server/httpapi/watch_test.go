@@ -99,7 +99,7 @@ func (s *stream) want(events ...sse) {
 	}
 }
 
-func set(m *memory, key, value string) {
+func set(m *memoryNode, key, value string) {
 	m.apply(statemachine.Command{Op: statemachine.OpSet, Args: [][]byte{[]byte(key), []byte(value)}})
 }
 

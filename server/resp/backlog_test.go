@@ -7,7 +7,9 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/raftkv/raftkv/internal/memory"
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/resp"
 	"github.com/raftkv/raftkv/server/resp/resptest"
@@ -24,6 +26,16 @@ func TestSlowestSubscriberIsClosedAboveTheSharedLimit(t *testing.T) {
 
 func TestSlowestSubscriberIsClosedUnderPressure(t *testing.T) {
 	expectSlowestSubscriberClosed(t, resp.Config{MustYield: func(n int64) bool { return n > 2<<20 }, OutputBytes: 1 << 30})
+}
+
+func TestSlowestSubscriberIsClosedAboveTheHardLimit(t *testing.T) {
+	pool := &memory.Pool{Limits: func() (int64, int64) { return 1 << 20, 2 << 20 }}
+	t.Cleanup(func() { // after the server has stopped
+		if used := pool.Used(memory.Input, memory.Replies, memory.Messages, memory.Requests, memory.Spare); used != 0 {
+			t.Errorf("%d bytes stay charged", used)
+		}
+	})
+	expectSlowestSubscriberClosed(t, resp.Config{Pool: pool, OutputBytes: 1 << 30})
 }
 
 func expectSlowestSubscriberClosed(t *testing.T, cfg resp.Config) {
@@ -54,6 +66,27 @@ func TestStalledClientIsClosedForAPromptOne(t *testing.T) {
 	}
 	if got := prompt.say("lpop jobs"); got != job || s.Stats().Slow != 1 {
 		t.Errorf("LPOP: %.40s; %d connections closed, want 1", got, s.Stats().Slow)
+	}
+}
+
+func TestWorkerThatBlocksAfterALargeRequestIsNotStalled(t *testing.T) {
+	pool := new(memory.Pool)
+	addr, _ := resptest.Start(t, resptest.NewMemory(), resp.Config{Pool: pool})
+	worker, producer := newTalker(t, addr), newTalker(t, addr)
+	set := wire.AppendRequest(nil, "set", "result", strings.Repeat("r", 1<<20))
+	worker.nc.Write(set[:len(set)-2])
+	for pool.Used(memory.Input) < 1<<20 {
+		runtime.Gosched()
+	}
+	worker.nc.Write([]byte("\r\nblpop jobs 0\r\n"))
+	worker.hear()
+	for !strings.Contains(producer.say("info clients"), "blocked_clients:1") {
+		runtime.Gosched()
+	}
+	pool.Evict(time.Nanosecond, func() bool { return true })
+	producer.expect(":1", "rpush jobs next")
+	if got := worker.hear(); !strings.Contains(got, "next") {
+		t.Errorf("the worker got %q", got)
 	}
 }
 

@@ -5,62 +5,47 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raftkv/raftkv/node"
+	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/server/resp/internal/command"
 )
 
-// buffers accounts for the memory of all connections together, and applies backpressure:
-// above the limit, connections that hold much are not read.
-type buffers struct {
-	limit int64 // of input, of requests, and of spare; 0: none
+// intake applies backpressure: connections that send much are not read while memory is short.
+type intake struct {
+	pool  *memory.Pool
+	limit int64        // Config.RequestBytes: of input, of requests, and of spare buffers
+	deep  atomic.Int64 // connections that have had more than leanSlots requests in flight
 
-	input    atomic.Int64 // incomplete requests and queued transactions
-	requests atomic.Int64 // submitted and not answered yet
-	replies  atomic.Int64 // answered and not sent yet
-	spare    atomic.Int64 // empty buffers that connections keep for their next pipeline
-	deep     atomic.Int64 // connections that have had more than leanSlots requests in flight
-
-	mu    sync.Mutex
-	freed chan struct{} // closed when waiting may be over; nil if nobody waits
-	// Incomplete requests are freed only by reading more. So one connection at a time may exceed the limit.
-	exempt      *conn
-	exemptSince time.Time
+	answered chan struct{} // wakes one waiting connection, which wakes the next
+	// Incomplete requests are freed only by reading more, and some clients read no reply until they have sent
+	// everything. So the connection that holds the turn may always go on.
+	turn chan struct{}
 }
 
 const (
-	// bufferUnit is the granularity of the accounting, in bytes. A connection that holds less
-	// never touches the shared counters and never waits.
-	bufferUnit = 32 << 10
 	// openBytes is about what a request in flight takes here and in the node, apart from its data.
 	openBytes = 768
 	// leanSlots is the pipeline depth that a connection gets when memory is short.
 	leanSlots = 16
-	// exemptFor is how long a slow sender can keep other large requests waiting.
-	exemptFor = time.Second
+	// turnLasts is how long a slow sender can keep other large requests waiting.
+	turnLasts = time.Second
 	// recheckEvery is below Config.PipelinePause, so that waiting does not look like the end of a pipeline.
 	recheckEvery = 25 * time.Millisecond
 )
 
 // UnsentBytes returns about how many bytes of replies wait for clients to read them.
-func (s *Server) UnsentBytes() int64 { return s.buffers.replies.Load() }
+func (s *Server) UnsentBytes() int64 { return s.cfg.Pool.Used(memory.Replies) }
 
-// shedReplies frees memory for large replies by closing the other connections that have stalled longest.
-// The node refuses reads long before that, but it cannot refuse a write that was applied.
-func (c *conn) shedReplies(replies []node.Reply) {
-	size := 0
-	for i := range replies {
-		size += len(replies[i].Result)
-	}
-	if size >= writeChunk {
-		c.srv.closeStalled(c)
-	}
-}
-
-// Shed closes stalled connections until unsent replies and messages are within their limits. Call it when
+// Shed closes the slowest connections until the memory of clients is within its limits. Call it when
 // Config.ReplyBytes or Config.MustYield has become stricter.
 func (s *Server) Shed() {
-	s.closeStalled(nil)
-	s.backlog.shed()
+	c, p := &s.cfg, s.cfg.Pool
+	yield := func(k memory.Kind) bool { return c.MustYield != nil && p.Used(k) > 0 && c.MustYield(p.Used(k)) }
+	p.Shed()
+	p.Evict(turnLasts, func() bool { return yield(memory.Input) })
+	p.Evict(0, func() bool {
+		return c.ReplyBytes != nil && s.UnsentBytes() > c.ReplyBytes() ||
+			c.MessageBytes > 0 && p.Used(memory.Messages) > int64(c.MessageBytes) || yield(memory.Messages)
+	})
 }
 
 // CloseNewest closes all connections but the oldest keep, and returns how many it closed.
@@ -73,121 +58,55 @@ func (s *Server) CloseNewest(keep int) int {
 	return len(newest)
 }
 
-func (s *Server) closeStalled(except *conn) {
-	for s.cfg.ReplyBytes != nil && s.UnsentBytes() > s.cfg.ReplyBytes() {
-		victim := s.longestStalled(except)
-		if victim == nil {
-			return
-		}
-		s.stats.slow.Add(1)
-		s.cfg.Log.Warn("unread replies exceed the memory budget; connection closed", "remote", victim.nc.RemoteAddr().String())
-		victim.kill()
-		victim.ring.release() // now, because its goroutines take a while to end
+// evict closes the connection for the memory that it holds.
+func (c *conn) evict(reason memory.Kind) {
+	switch remote := c.nc.RemoteAddr().String(); reason {
+	case memory.Messages:
+		c.closeSlow("memory budget")
+	case memory.Replies:
+		c.srv.stats.slow.Add(1)
+		c.srv.cfg.Log.Warn("unread replies exceed the memory budget; connection closed", "remote", remote)
+	default:
+		c.srv.cfg.Log.Warn("incomplete requests exceed the memory budget; connection closed", "remote", remote)
 	}
-}
-
-// longestStalled returns the connection whose unsent replies have not shrunk for the longest time, or nil.
-func (s *Server) longestStalled(except *conn) (found *conn) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var oldest time.Time
-	for c := range s.conns {
-		c.ring.mu.Lock()
-		if u := &c.ring.usage; c != except && u.replies > 0 && (found == nil || u.since.Before(oldest)) {
-			found, oldest = c, u.since
-		}
-		c.ring.mu.Unlock()
-	}
-	return found
-}
-
-// charge sets one connection's part of a total to bytes.
-func (b *buffers) charge(total *atomic.Int64, part *int, bytes int) {
-	bytes -= bytes % bufferUnit
-	if bytes == *part {
-		return
-	}
-	change := int64(bytes - *part)
-	*part = bytes
-	if now := total.Add(change); now <= b.limit && now-change > b.limit {
-		b.mu.Lock()
-		b.wake()
-		b.mu.Unlock()
-	}
-}
-
-// wake needs mu.
-func (b *buffers) wake() {
-	if b.freed != nil {
-		close(b.freed)
-		b.freed = nil
-	}
-}
-
-// blocked returns nil if c may read more, or else a channel to wait on. overdue is a connection
-// that must be closed, because there is no memory for both its incomplete request and that of c.
-func (b *buffers) blocked(c *conn) (freed <-chan struct{}, overdue *conn) {
-	if b.limit == 0 || b.requests.Load() <= b.limit && b.input.Load() <= b.limit {
-		return nil, nil
-	}
-	pending := c.ring.pendingBytes() // before mu: the ring calls charge under its own lock
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	switch {
-	case b.requests.Load() > b.limit && c.input+pending >= bufferUnit:
-	case c.input == 0 || b.input.Load() <= b.limit || c.exempt:
-		return nil, nil
-	case b.exempt == nil || time.Since(b.exemptSince) > exemptFor:
-		if yield := c.srv.cfg.MustYield; b.exempt != nil && yield != nil && yield(b.input.Load()) {
-			overdue = b.exempt
-		}
-		b.exempt, b.exemptSince, c.exempt = c, time.Now(), true
-		return nil, overdue
-	}
-	if b.freed == nil {
-		b.freed = make(chan struct{})
-	}
-	return b.freed, nil
-}
-
-// chargeInput records how much input the connection holds. A completed request ends its exemption.
-func (c *conn) chargeInput(bytes int) {
-	b, before := &c.srv.buffers, c.input
-	b.charge(&b.input, &c.input, bytes)
-	if !c.exempt || c.input >= before {
-		return
-	}
-	c.exempt = false
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.exempt == c {
-		b.exempt = nil
-		b.wake()
-	}
+	c.kill()
+	c.ring.release() // now, because its goroutines take a while to end
 }
 
 // awaitBuffers waits until the connection may read more. It returns false if the connection was closed.
 func (c *conn) awaitBuffers() bool {
-	held := c.rd.Buffered()
+	in, account, held := &c.srv.intake, c.ring.account, c.rd.Buffered()
 	if c.multi != nil {
 		held += c.multi.bytes + len(c.multi.list)*queuedRoom
 	}
-	if c.input > held {
+	if change := account.Set(memory.Input, held); change > 0 {
+		c.srv.Shed()
+	} else if change < 0 {
 		c.req = command.Request{} // its arguments would pin the buffer of a large request
+		c.endTurn()
 	}
-	c.chargeInput(held)
 	c.trimSpare()
-	for {
-		freed, overdue := c.srv.buffers.blocked(c)
-		if overdue != nil {
-			c.srv.cfg.Log.Warn("incomplete requests exceed the memory budget; connection closed", "remote", overdue.nc.RemoteAddr().String())
-			overdue.kill()
-		}
-		if freed == nil || c.stopping.Load() {
+	for waited := false; ; waited = true {
+		account.Progress(memory.Input) // it has sent something, or waits through no fault of its own
+		var turn, answered chan struct{}
+		switch {
+		case c.stopping.Load():
+			return true
+		case in.pool.Used(memory.Requests) > in.limit && held+c.ring.pendingBytes() >= memory.Unit:
+			answered = in.answered
+		case held >= memory.Unit && c.yieldTurn == nil && (in.pool.Used(memory.Input) > in.limit || in.pool.Free() <= 0):
+			turn = in.turn
+		default:
+			if waited {
+				notify(in.answered)
+			}
 			return true
 		}
 		select {
-		case <-freed:
+		case turn <- struct{}{}:
+			c.yieldTurn = sync.OnceFunc(func() { <-in.turn })
+			time.AfterFunc(turnLasts, c.yieldTurn) // it may still finish its request
+		case <-answered:
 		case <-time.After(recheckEvery):
 		case <-c.ctx.Done():
 			return false
@@ -195,17 +114,24 @@ func (c *conn) awaitBuffers() bool {
 	}
 }
 
+func (c *conn) endTurn() {
+	if c.yieldTurn != nil {
+		c.yieldTurn()
+		c.yieldTurn = nil
+	}
+}
+
 // trimSpare frees the buffers that a long pipeline has grown, if all connections together keep too many.
 func (c *conn) trimSpare() {
-	b := &c.srv.buffers
-	if b.limit == 0 || c.rd.Buffered() > 0 {
+	in, account := &c.srv.intake, c.ring.account
+	if c.rd.Buffered() > 0 {
 		return
 	}
-	b.charge(&b.spare, &c.spare, c.rd.Spare()+2*cap(c.slots)*parkedBytes) // the ring has as many slots
-	if c.spare == 0 || b.spare.Load() <= b.limit {
+	account.Set(memory.Spare, c.rd.Spare()+2*cap(c.slots)*parkedBytes) // the ring has as many slots
+	if account.Held(memory.Spare) == 0 || in.pool.Used(memory.Spare) <= in.limit {
 		return
 	}
-	b.charge(&b.spare, &c.spare, 0)
+	account.Set(memory.Spare, 0)
 	c.rd.Shrink()
 	c.slots, c.batch, c.req = nil, nil, command.Request{}
 	c.ring.mu.Lock()
@@ -213,75 +139,55 @@ func (c *conn) trimSpare() {
 	c.ring.usage.lean = true
 }
 
-// releaseBuffers takes a closed connection out of the accounting. Replies may still arrive.
-func (c *conn) releaseBuffers() {
-	c.chargeInput(0)
-	c.srv.buffers.charge(&c.srv.buffers.spare, &c.spare, 0)
-	c.srv.backlog.remove(c)
-	c.ring.release()
-}
-
-// release drops the results that a closed connection holds, and those that arrive later.
+// release closes the account, and drops the results and messages that the ring holds or gets later.
 func (r *ring) release() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.usage.deep && !r.released {
+		r.intake.deep.Add(-1)
+	}
 	r.released = true
 	for i := range r.slots {
 		r.slots[i].reply.Result = nil
 	}
-	r.usage.report(0, 0)
-	if r.usage.deep && r.usage.of != nil {
-		r.usage.of.deep.Add(-1)
-	}
-	r.usage.of = nil
+	r.releaseTaken()
+	r.releasePushes(r.pushes)
+	r.outbox = outbox{}
+	r.account.Close()
 }
 
-// ringUsage is a ring's part in the buffers. The ring's mutex guards it.
+// ringUsage is what a ring holds. The ring's mutex guards it.
 type ringUsage struct {
-	of                *buffers  // nil: not accounted
-	pending           int       // bytes of slots without a reply
-	open              int       // slots without a reply
-	sending           int       // bytes of the slots that the writer took last
-	requests, replies int       // as charged
-	since             time.Time // when replies last shrank, or rose from zero
-	lean              bool      // the ring frees its slots after each pipeline
-	deep              bool      // counted in buffers.deep
+	pending int  // bytes of slots without a reply
+	open    int  // slots without a reply
+	sending int  // bytes of the slots that the writer took last
+	lean    bool // the ring frees its slots after each pipeline
+	deep    bool // counted in intake.deep
 }
 
-func (u *ringUsage) report(requests, replies int) {
-	if b := u.of; b != nil {
-		b.charge(&b.requests, &u.requests, requests)
-		if u.open > leanSlots && !u.deep {
-			u.deep = true
-			b.deep.Add(1)
-		}
-		before := u.replies
-		b.charge(&b.replies, &u.replies, replies)
-		if u.replies > 0 && (before == 0 || u.replies < before) {
-			u.since = time.Now()
-		}
-	}
-}
-
-// account needs mu.
-func (r *ring) account() {
+// charge brings the account up to date. It needs mu.
+func (r *ring) charge() {
 	u := &r.usage
-	u.report(u.pending+u.open*openBytes, r.bytes-u.pending+u.sending+r.parked()*parkedBytes)
+	if u.open > leanSlots && !u.deep && !r.released {
+		u.deep = true
+		r.intake.deep.Add(1)
+	}
+	if r.account.Set(memory.Requests, u.pending+u.open*openBytes) < 0 {
+		notify(r.intake.answered)
+	}
+	r.account.Set(memory.Replies, r.bytes-u.pending+u.sending+r.parked()*parkedBytes)
 }
 
 // window returns how many requests may wait for their replies. It needs mu.
 func (r *ring) window() int {
-	b := r.usage.of
-	if b == nil || b.limit == 0 {
-		return r.limit
-	}
-	if b.requests.Load() > b.limit {
+	in := r.intake
+	if in.pool.Used(memory.Requests) > in.limit {
 		return min(r.limit, leanSlots)
 	}
 	// A connection keeps the queues that its pipelines have grown, here and in the node. So those with
 	// long pipelines divide the limit even if they take turns.
-	if deep := b.deep.Load(); deep*int64(r.limit)*openBytes > b.limit {
-		return min(r.limit, max(int(b.limit/openBytes/deep), leanSlots))
+	if deep := in.deep.Load(); deep*int64(r.limit)*openBytes > in.limit {
+		return min(r.limit, max(int(in.limit/openBytes/deep), leanSlots))
 	}
 	return r.limit
 }

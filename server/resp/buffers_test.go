@@ -1,21 +1,28 @@
 package resp
 
 import (
+	"math"
+	"net"
 	"runtime"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 	"weak"
 
+	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/node"
 )
 
+func unlimitedRing(limit, maxBytes int) *ring {
+	return newRing(limit, maxBytes, &intake{pool: new(memory.Pool), limit: math.MaxInt64}, nil)
+}
+
 func TestLongPipelinesDivideTheBuffers(t *testing.T) {
-	b := &buffers{limit: 1000 * openBytes}
+	b := &intake{pool: new(memory.Pool), limit: 1000 * openBytes}
 	rings := make([]*ring, 10)
 	for i := range rings {
-		rings[i] = newRing(1000, 1<<20)
-		rings[i].usage.of = b
+		rings[i] = newRing(1000, 1<<20, b, nil)
 		rings[i].add(make([]slot, leanSlots+i%2)) // every other one is long
 	}
 	if got := rings[1].window(); got != 200 {
@@ -32,7 +39,7 @@ func TestLongPipelinesDivideTheBuffers(t *testing.T) {
 
 // The node refers to a closed connection until its job ends, and one job can answer thousands of them.
 func TestClosedConnectionKeepsNoLateResult(t *testing.T) {
-	r := newRing(1, 1<<20)
+	r := unlimitedRing(1, 1<<20)
 	r.add(make([]slot, 1))
 	r.release()
 	result := make([]byte, 1<<20)
@@ -45,22 +52,71 @@ func TestClosedConnectionKeepsNoLateResult(t *testing.T) {
 	runtime.KeepAlive(r)
 }
 
+// sender returns a connection that holds so many bytes of an open transaction.
+func sender(s *Server, bytes int) *conn {
+	nc, _ := net.Pipe()
+	c := newConn(s, nc, 1)
+	c.multi = &multi{bytes: bytes}
+	return c
+}
+
 func TestOverdueRequestYieldsOnlyUnderPressure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, pressure := range []bool{false, true} {
-			s := &Server{cfg: Config{MustYield: func(int64) bool { return pressure }}}
-			s.buffers.limit = bufferUnit
-			first, second := &conn{srv: s, ring: newRing(1, 1)}, &conn{srv: s, ring: newRing(1, 1)}
-			for _, c := range []*conn{first, second} {
-				c.chargeInput(2 * bufferUnit)
-				if freed, overdue := s.buffers.blocked(c); (freed == nil) != (c == first) || overdue != nil {
-					t.Fatal("the first connection must continue, and the second wait")
-				}
+			s := New(Config{RequestBytes: memory.Unit, MustYield: func(int64) bool { return pressure }}, nil, nil)
+			first, second := sender(s, 2*memory.Unit), sender(s, 2*memory.Unit)
+			first.awaitBuffers()
+			var reads atomic.Bool
+			go func() { reads.Store(second.awaitBuffers()) }()
+			if synctest.Wait(); reads.Load() {
+				t.Fatal("the first connection must continue, and the second wait")
 			}
-			time.Sleep(2 * exemptFor)
-			if freed, overdue := s.buffers.blocked(second); freed != nil || (overdue == first) != pressure {
-				t.Errorf("pressure: %t; the second waits: %t, the first is closed: %t", pressure, freed != nil, overdue == first)
+			time.Sleep(turnLasts)
+			if synctest.Wait(); !reads.Load() {
+				t.Fatal("the second connection still waits")
 			}
+			second.multi.bytes += memory.Unit
+			if !second.awaitBuffers() || (first.ctx.Err() != nil) != pressure {
+				t.Errorf("pressure: %t; the first connection: %v; the second: %v", pressure, first.ctx.Err(), second.ctx.Err())
+			}
+		}
+	})
+}
+
+// A client may read no reply until it has sent its whole pipeline.
+func TestInputGoesOnWhileItsOwnRepliesFillThePool(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := &memory.Pool{Limits: func() (int64, int64) { return 1 << 20, 8 << 20 }}
+		s, began := New(Config{Pool: pool}, nil, nil), time.Now()
+		c, small, other := sender(s, 1<<20), sender(s, 100), sender(s, 1<<20)
+		c.ring.add([]slot{{done: true, bytes: 2 << 20}})
+		if !c.awaitBuffers() || !small.awaitBuffers() || time.Since(began) > 0 {
+			t.Fatal("the first large request, or a small one, had to wait")
+		}
+		go other.awaitBuffers()
+		if synctest.Wait(); other.yieldTurn != nil {
+			t.Fatal("two large requests are read at once")
+		}
+		c.multi = nil
+		c.awaitBuffers()
+		if synctest.Wait(); other.yieldTurn == nil {
+			t.Error("a complete request keeps its turn")
+		}
+	})
+}
+
+func TestClientThatReadsALargeReplyOutlivesAStalledOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Config{Pool: &memory.Pool{Limits: func() (int64, int64) { return 1 << 20, 8 << 20 }}}, nil, nil)
+		ours, theirs := net.Pipe()
+		reader, stalled := newConn(s, ours, 1), sender(s, 0)
+		reader.ring.add([]slot{{done: true, bytes: 8 << 20}})
+		stalled.ring.add([]slot{{done: true, bytes: 1 << 20}})
+		time.Sleep(time.Second)
+		go theirs.Read(make([]byte, 1))
+		reader.sendBytes([]byte("$"))
+		if s.Shed(); reader.ctx.Err() != nil || stalled.ctx.Err() == nil {
+			t.Errorf("the reader: %v; the stalled client: %v", reader.ctx.Err(), stalled.ctx.Err())
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/server/access"
 	"github.com/raftkv/raftkv/server/feed"
@@ -61,7 +62,7 @@ type Config struct {
 	Ask func(ctx context.Context, question []byte) (answers [][]byte)
 	// Memory returns the size of the data and its limit. Default: there is no limit, and CONFIG SET cannot set one.
 	Memory func() statemachine.Memory
-	// ReplyBytes returns the size of unsent replies above which the connections that have stalled longest are closed. Default: no limit.
+	// ReplyBytes returns the size of unsent replies above which the slowest connections are closed. Default: no limit.
 	ReplyBytes func() int64
 	// Frequency returns the LFU count of a statemachine.UsageKey, if uses are counted. Default: they are not.
 	Frequency func(key uint64) (count uint8, ok bool)
@@ -76,6 +77,9 @@ type Config struct {
 	Log      *slog.Logger   // default: nowhere
 	LogLevel *slog.LevelVar // of the log, for CONFIG SET loglevel; default: there is no such setting
 
+	// Pool accounts for the memory of the connections, together with that of other servers. Only the raftkv command
+	// sets it; other programs use ReplyBytes, MessageBytes and MustYield.
+	Pool *memory.Pool
 	// MustYield reports whether memory is too short for so many bytes of unsent messages, or of incomplete
 	// requests. The slowest connections are closed then. Optional.
 	MustYield func(bytes int64) bool
@@ -108,6 +112,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
+	}
+	if c.Pool == nil {
+		c.Pool = new(memory.Pool)
 	}
 	if c.Feed == nil {
 		c.Feed = feed.New(feed.Config{Events: 1}, 0)

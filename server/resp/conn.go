@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/internal/sys"
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
@@ -65,9 +66,7 @@ type conn struct {
 
 	room, bytes, perRead int // what may still be added before the ring must be asked
 
-	input  int  // bytes charged to buffers.input
-	spare  int  // bytes charged to buffers.spare
-	exempt bool // it may finish its request above the limit of the buffers
+	yieldTurn func() // passes intake.turn on; nil unless the incomplete request has had the turn
 
 	commands int // understood since the last flush
 
@@ -98,8 +97,7 @@ func newConn(s *Server, nc net.Conn, id uint64) *conn {
 	c.w.Proto = 2
 	c.sizes = s.sizes()
 	c.rd = wire.NewReader(metered{sys.SocketReader(nc), &s.stats}, c.sizes.limits())
-	c.ring = newRing(s.cfg.Pipeline, s.cfg.OutputBytes)
-	c.ring.usage.of = &s.buffers
+	c.ring = newRing(s.cfg.Pipeline, s.cfg.OutputBytes, &s.intake, c.evict)
 	c.ring.refusal.pause = s.cfg.PipelinePause
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.shared.proto.Store(2)
@@ -111,7 +109,13 @@ func newConn(s *Server, nc net.Conn, id uint64) *conn {
 
 // Deliver fills reply slots; node.Sink.
 func (c *conn) Deliver(replies []node.Reply) {
-	c.shedReplies(replies)
+	size := 0
+	for i := range replies {
+		size += len(replies[i].Result)
+	}
+	if size >= memory.Unit {
+		c.srv.Shed() // the node refuses reads long before the hard limit, but not a write that was applied
+	}
 	if c.ring.fill(replies) {
 		c.srv.stats.slow.Add(1)
 		c.kill()
@@ -136,7 +140,8 @@ const handshakeTimeout = 10 * time.Second
 // serve runs the connection to its end.
 func (c *conn) serve() {
 	defer c.cancel()
-	defer c.releaseBuffers()
+	defer c.ring.release()
+	defer c.endTurn()
 	defer c.nc.Close()
 	if t, ok := c.nc.(*tls.Conn); ok {
 		ctx, cancel := context.WithTimeout(c.ctx, handshakeTimeout)
@@ -231,6 +236,7 @@ func (c *conn) read() (graceful bool) {
 			c.ended = isEOF(err)
 			return c.ended || errors.Is(err, os.ErrDeadlineExceeded)
 		}
+		c.ring.account.Excuse(memory.Input) // its commands may block
 		if !partial && c.ring.beginPipeline() {
 			c.wrote = false
 		}

@@ -67,6 +67,6 @@ func (r *ring) takeSole(reply *node.Reply, out *slot) bool {
 		r.settle(r.head, reply, nil)
 	}
 	r.pop(out)
-	r.account()
+	r.charge()
 	return true
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
@@ -62,6 +63,8 @@ type ring struct {
 
 	refusal refusal
 	usage   ringUsage
+	intake  *intake
+	account *memory.Account // of the connection; the pointer does not change
 
 	ended    bool // no slot will be added
 	released bool // the connection is closed: results are dropped
@@ -74,9 +77,9 @@ type ring struct {
 	awaited chan node.Reply // to the reader: the one reply that it waits for
 }
 
-func newRing(limit, maxBytes int) *ring {
+func newRing(limit, maxBytes int, in *intake, evict func(memory.Kind)) *ring {
 	return &ring{
-		limit: limit, maxBytes: maxBytes,
+		limit: limit, maxBytes: maxBytes, intake: in, account: in.pool.Open(evict),
 		// Until replies were seen, each is taken for large.
 		guess: maxBytes / 64,
 		wake:  make(chan struct{}, 1), room: make(chan struct{}, 1), awaited: make(chan node.Reply, 1),
@@ -133,7 +136,7 @@ func (r *ring) park() {
 	defer r.mu.Unlock()
 	if r.usage.pending == 0 {
 		r.parkedEnd = r.tail
-		r.account()
+		r.charge()
 	}
 }
 
@@ -184,7 +187,7 @@ func (r *ring) add(batch []slot) (ready bool, err error) {
 		r.tail++
 	}
 	ready, err = r.slots[r.head&mask].done, r.refusal.err
-	r.account()
+	r.charge()
 	r.mu.Unlock()
 	return ready, err
 }
@@ -226,7 +229,7 @@ func (r *ring) fill(replies []node.Reply) (flooded bool) {
 		r.flooded = true
 	}
 	flooded = r.flooded
-	r.account()
+	r.charge()
 	r.mu.Unlock()
 	if ready {
 		notify(r.wake)
@@ -302,7 +305,7 @@ func (r *ring) take(out []slot) (n int, pushes []push, more bool) {
 		r.pop(&out[n])
 		n++
 	}
-	r.account()
+	r.charge()
 	more = r.head != r.tail || !r.ended
 	hungry := r.starving && r.enough()
 	if hungry {

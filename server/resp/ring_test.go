@@ -13,7 +13,7 @@ import (
 // sums are those of the slots that are left.
 func TestRing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r := newRing(rapid.IntRange(1, 50).Draw(t, "limit"), 1000)
+		r := unlimitedRing(rapid.IntRange(1, 50).Draw(t, "limit"), 1000)
 		var open []uint64 // not yet filled
 		var added, taken uint64
 		results := map[uint64]int{}
@@ -80,7 +80,7 @@ func TestRing(t *testing.T) {
 
 // A read is charged with what replies were like lately, until its own is there.
 func TestReadsAreChargedBeforeTheirReplies(t *testing.T) {
-	r := newRing(100, 6400)
+	r := unlimitedRing(100, 6400)
 	r.add([]slot{{read: true, bytes: 10}, {read: true, bytes: 10}, {bytes: 10}})
 	if _, bytes, per := r.credit(); per != 100 || bytes != 6400-30-200 {
 		t.Errorf("two reads open: %d bytes left at %d a read", bytes, per)
@@ -96,7 +96,7 @@ func TestReadsAreChargedBeforeTheirReplies(t *testing.T) {
 }
 
 func BenchmarkRing(b *testing.B) {
-	r := newRing(4096, 64<<20)
+	r := unlimitedRing(4096, 64<<20)
 	batch := make([]slot, 16)
 	replies := make([]node.Reply, 16)
 	var out [64]slot

@@ -1,9 +1,11 @@
 package resp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -40,8 +42,7 @@ type Server struct {
 	crowded seldom      // logging refused clients
 	refusal atomic.Pointer[lastRefusal]
 	looks   looks
-	buffers buffers
-	backlog backlog
+	intake  intake
 	pause   pause
 	errors  errorStats
 
@@ -109,8 +110,7 @@ func New(cfg Config, b Backend, a Admin) *Server {
 	}
 	s.table, s.hub = s.commands(), newHub(s)
 	s.env.RemoteCursor, s.env.BelowLevel = s.remoteCursor, s.belowLevel
-	s.buffers.limit, s.backlog.limit = int64(cfg.RequestBytes), int64(cfg.MessageBytes)
-	s.backlog.mustYield = cfg.MustYield
+	s.intake = intake{pool: cfg.Pool, limit: cmp.Or(int64(cfg.RequestBytes), math.MaxInt64), answered: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 	if cfg.Scripts != nil {
 		cfg.Scripts.server.Store(s)
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/resp/internal/command"
@@ -69,6 +70,7 @@ func (c *conn) writeReady(d *desk) (more, ok bool) {
 		}
 		if n > 0 {
 			c.srv.measure(out[:n])
+			c.ring.account.Progress(memory.Replies) // muted replies never reach the socket
 		}
 		for i := range out[:n] {
 			s := &out[i]
@@ -197,13 +199,14 @@ func (c *conn) countWrite(n int) {
 	c.srv.stats.output.Add(uint64(n))
 	if n > 0 {
 		c.sent.Store(c.formatted.Load())
+		c.ring.account.Progress(memory.Replies, memory.Messages)
 	}
 }
 
 // sendBytes writes b. It gives up when the client takes no byte for WriteTimeout.
 //
 // A subscriber has no timeout. While it works through a full receive buffer, TCP may show no progress for
-// minutes; and the limits of the backlog bound its memory.
+// minutes; and the pool bounds its memory.
 func (c *conn) sendBytes(b []byte) bool {
 	b = b[c.trySend(b):] // the usual case needs no deadline
 	for len(b) > 0 {

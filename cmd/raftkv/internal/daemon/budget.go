@@ -11,8 +11,8 @@ import (
 
 // budget is the memory that a node may use, in bytes. Its methods divide it.
 //
-// Data, log, snapshots and feed can always use their shares. The shares of clients overlap, and
-// shrink under pressure. See docs/decisions/0013-memory.md.
+// Data, log, snapshots and feed can always use their shares. The pool of clients
+// shrinks under pressure. See docs/decisions/0013-memory.md.
 type budget int64
 
 // maxBudget stands in on systems that don't report their memory.
@@ -54,20 +54,18 @@ func (b budget) scriptBytes() int  { return min(b.share(16), 64<<20) }
 // conversionBytes bounds the conversion of results to JSON, and to Lua values.
 func (b budget) conversionBytes() int { return int(min(b/6, math.MaxInt)) }
 
-// messageBytes is the share of unsent messages. It holds the largest one in both protocols.
-func (b budget) messageBytes() int { return max(b.share(16), int(min(b.log()/2, 1<<30))) }
-
 // connectionBytes is about what an idle connection takes: goroutines, buffers and the socket.
 const connectionBytes = 32 << 10
 
-// replyBytes is the share of unsent replies, which may borrow from the capacity that data leaves free.
-func (b budget) replyBytes(used int64) int64 { return int64(b/16) + max(b.capacity()-used, 0)/2 }
-
-// largestReply is at least the state machine's limit for one reply.
-func (b budget) largestReply() int64 { return int64(max(b/12, 8<<20)) }
-
-// minimumShare is what each kind of client buffer keeps under pressure. It holds the largest request or message.
-func (b budget) minimumShare() int64 { return int64(b.command() + b.command()/4) }
+// clientLimits returns the limits of the pool for client memory, which borrows from the capacity that the data leaves free.
+// The gap between them holds the largest reply and the largest request, and without pressure the largest conversion.
+func (b budget) clientLimits(used int64, pressure bool) (soft, hard int64) {
+	soft, gap := int64(b/12)+max(b.capacity()-used, 0)/2, b/6
+	if pressure {
+		soft, gap = int64(b/32), b/8
+	}
+	return soft, soft + int64(max(gap, 14<<20))
+}
 
 // pressureHeap is the live memory at which pressure begins. The rest is for the running request and for garbage.
 func (b budget) pressureHeap() int64 {
@@ -77,9 +75,6 @@ func (b budget) pressureHeap() int64 {
 
 // pressureConnections is how many Redis connections a node under pressure accepts.
 func (b budget) pressureConnections() int { return b.share(16) / connectionBytes }
-
-// sheddingHeap is the live memory from which a node closes the connections above pressureConnections.
-func (b budget) sheddingHeap() int64 { return (b.pressureHeap() + heapLimit(uint64(b))) / 2 }
 
 // criticalHeap is the live heap above which too little is left for the garbage collector.
 // Data above the capacity raises it, so that such a node can still write a snapshot.

@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/config"
 	"github.com/raftkv/raftkv/internal/exit"
 	"github.com/raftkv/raftkv/internal/identity"
+	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/raftlog"
@@ -41,6 +42,7 @@ type daemon struct {
 	cfg      config.Config
 	shares   budget // at the start: it sizes log, feed and buffers
 	pressure heapPressure
+	pool     memory.Pool // of clients
 	log      *slog.Logger
 	// flush waits a moment for the log to be written: before os.Exit.
 	flush func()
@@ -106,6 +108,7 @@ func RunOn(ctx context.Context, network transport.Network, version string, cfg c
 	log.Info("memory budget", "bytes", int64(shares), "for_data", shares.capacity(), "lowered", strings.Join(configured.Differences(cfg), " "))
 	d := &daemon{shares: shares, version: version, cfg: cfg, log: log, flush: flush, control: control, failed: make(chan error, 1), stopping: make(chan struct{})}
 	d.pressure = heapPressure{budget: shares, live: liveMemory}
+	d.pool.Limits = func() (soft, hard int64) { return shares.clientLimits(d.limit.memory().Used, d.pressure.high()) }
 	d.network = network
 	d.committed.Store(&raft.Configuration{})
 	d.limit, d.joiner = newDataLimit(d), newJoiner(d)

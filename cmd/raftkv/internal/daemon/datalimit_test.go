@@ -12,7 +12,8 @@ import (
 func TestSharesFitTheBudget(t *testing.T) {
 	for b := budget(config.MinBudget); b <= 1<<40; b += b / 4 {
 		c := b.fit(config.Example())
-		sum := b.capacity() + int64(retainedBytes(c)+c.Snapshot.OverlayBytes+c.Feed.Bytes) + b.replyBytes(b.capacity())
+		clients, _ := b.clientLimits(b.capacity(), false)
+		sum := b.capacity() + int64(retainedBytes(c)+c.Snapshot.OverlayBytes+c.Feed.Bytes) + clients
 		if b.capacity() <= 0 || sum > heapLimit(uint64(b)) || c.Limits.ValueBytes < 2<<20 {
 			t.Errorf("budget %d: capacity %d, all shares %d, values up to %v", b, b.capacity(), sum, c.Limits.ValueBytes)
 		}

@@ -69,9 +69,7 @@ func (h *memoryHooks) Discard() {
 	h.d.feed.Detach()
 }
 
-func (h *memoryHooks) ReplyBytes() int64 {
-	return h.d.pressure.replyBytes(h.machine.Memory().Used) - h.d.clients.UnsentBytes() - h.d.http.UnsentBytes()
-}
+func (h *memoryHooks) ReplyBytes() int64 { return h.d.pool.Free() }
 
 const heapCheckEvery = 5 * time.Millisecond
 

@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// heapPressure detects that the live heap is close to the budget. Replies, messages, HTTP responses, incomplete
-// requests and connections each have a share that assumes that the others are mostly unused. Under pressure
-// they all fall back to a minimum. Any goroutine may use it.
+// heapPressure detects that the live heap is close to the budget. Counters miss much of what clients cost, such as
+// stacks and copies on the way to peers, so their pool shrinks then. Any goroutine may use it.
 type heapPressure struct {
 	budget budget
 	live   func() int64 // liveMemory
@@ -21,7 +20,7 @@ type heapPressure struct {
 
 const (
 	pressureCheckEvery = time.Millisecond
-	// pressureLasts keeps the clients that caused it from taking their full shares again at once.
+	// pressureLasts keeps the clients that caused it from filling the whole pool again at once.
 	pressureLasts = 5 * time.Second
 	shedEvery     = 100 * time.Millisecond
 )
@@ -46,28 +45,9 @@ func (p *heapPressure) high() bool {
 	return now.Before(p.until)
 }
 
-// mustYield reports whether one kind of buffer may not hold so many bytes at present.
-func (p *heapPressure) mustYield(held int64) bool { return held > p.budget.minimumShare() && p.high() }
-
 // mayConnect reports whether there is memory for a connection in addition to the open ones.
 func (p *heapPressure) mayConnect(open int) bool {
 	return open < p.budget.pressureConnections() || !p.high()
-}
-
-// replyBytes returns the size of unsent replies from which large reads are refused.
-func (p *heapPressure) replyBytes(used int64) int64 {
-	if p.high() {
-		return int64(p.budget / 64)
-	}
-	return p.budget.replyBytes(used)
-}
-
-// maxReplyBytes also bounds the replies of writes. Reads stay below it: they exceed replyBytes by one reply at most.
-func (p *heapPressure) maxReplyBytes(used int64) int64 {
-	if p.high() {
-		return p.replyBytes(used) + p.budget.largestReply()
-	}
-	return p.replyBytes(used) + 2*p.budget.largestReply()
 }
 
 // relievePressure frees what stalled clients took before the pressure began, until ctx ends.
@@ -82,12 +62,7 @@ func (d *daemon) relievePressure(ctx context.Context) {
 		if !d.pressure.high() {
 			continue
 		}
-		d.clients.Shed()
-		if live := liveMemory(); live > d.shares.sheddingHeap() {
-			if n := d.clients.CloseNewest(d.shares.pressureConnections()); n > 0 {
-				d.log.Warn("memory is nearly exhausted; closed the newest client connections", "closed", n, "live_bytes", live, "budget", int64(d.shares))
-			}
-		}
+		d.pool.Shed()
 		if time.Since(warned) > time.Minute {
 			warned = time.Now()
 			d.log.Warn("memory pressure; client buffers and new connections are limited", "live_bytes", liveMemory(), "budget", int64(d.shares))

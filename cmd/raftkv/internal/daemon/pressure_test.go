@@ -4,9 +4,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/raftkv/raftkv/config"
 )
 
-func TestSharesShrinkUnderPressure(t *testing.T) {
+func TestPoolShrinksUnderPressure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const b = budget(512 << 20)
 		live := b.pressureHeap()
@@ -14,12 +16,11 @@ func TestSharesShrinkUnderPressure(t *testing.T) {
 		expect := func(after time.Duration, shrunk bool) {
 			t.Helper()
 			time.Sleep(after)
-			full := b.replyBytes(0)
-			got := [...]bool{p.mustYield(int64(b.messageBytes())), !p.mayConnect(4000), p.replyBytes(0) < full, p.maxReplyBytes(0) < full}
-			if got != [...]bool{shrunk, shrunk, shrunk, shrunk} {
-				t.Errorf("messages, connections, reads and replies are limited: %v, want %t", got, shrunk)
+			full, _ := b.clientLimits(0, false)
+			if _, hard := b.clientLimits(0, p.high()); hard < full != shrunk || p.mayConnect(4000) == shrunk {
+				t.Errorf("a hard limit of %d bytes, and may connect: %t; want them limited: %t", hard, p.mayConnect(4000), shrunk)
 			}
-			if p.mustYield(int64(b.command())) || !p.mayConnect(100) || p.replyBytes(b.capacity()) <= 0 {
+			if !p.mayConnect(100) {
 				t.Error("a moderate client is refused")
 			}
 		}
@@ -30,4 +31,17 @@ func TestSharesShrinkUnderPressure(t *testing.T) {
 		expect(pressureLasts/2, true)
 		expect(pressureLasts, false)
 	})
+}
+
+// What was admitted just below the soft limit must not get a client closed.
+func TestLargestReplyAndRequestFitBelowTheHardLimit(t *testing.T) {
+	for b := budget(config.MinBudget); b <= 1<<40; b += b / 4 {
+		reply := max(b.capacity()/8, min(b.capacity()/4, 20<<20), 8<<20) // the state machine's limit
+		for _, pressure := range []bool{false, true} {
+			soft, hard := b.clientLimits(b.capacity(), pressure)
+			if soft <= 0 || hard-soft < reply+int64(b.command()) || !pressure && hard-soft < int64(b.conversionBytes()) {
+				t.Errorf("budget %d, pressure %t: limits of %d and %d for replies of %d and requests of %d", b, pressure, soft, hard, reply, b.command())
+			}
+		}
+	}
 }

@@ -18,9 +18,7 @@ func (d *daemon) clientConfig() resp.Config {
 	return resp.Config{
 		Memory: d.limit.memory, RequestBytes: d.shares.requestBytes(), ScriptBytes: d.shares.scriptBytes(),
 		Frequency: d.limit.frequency, CursorBytes: max(d.shares.share(64), 4<<20),
-		CallBytes: d.shares.conversionBytes(), MakeRoom: d.shares.makeRoom, MessageBytes: d.shares.messageBytes(),
-		ReplyBytes: func() int64 { return d.pressure.maxReplyBytes(d.limit.memory().Used) },
-		MustYield:  d.pressure.mustYield, MayConnect: d.pressure.mayConnect,
+		CallBytes: d.shares.conversionBytes(), MakeRoom: d.shares.makeRoom, Pool: &d.pool, MayConnect: d.pressure.mayConnect,
 		Databases: c.Redis.Databases, Clients: c.Redis.Clients, Pipeline: c.Redis.Pipeline, OutputBytes: int(c.Redis.OutputBytes),
 		KeyBytes: int(c.Limits.KeyBytes), ValueBytes: int(c.Limits.ValueBytes), CommandBytes: int(c.Limits.CommandBytes),
 		WriteTimeout: c.Redis.WriteTimeout, Access: d.access, Moved: c.Redis.Follower == "moved", Encrypted: d.clientTLS != nil, Stop: func() { d.fail(nil) }, Feed: d.feed, Events: c.Redis.NotifyKeyspaceEvents, Version: d.version, Log: d.log, LogLevel: d.control.level,
@@ -62,7 +60,7 @@ func (d *daemon) attachHTTP(c config.Config) {
 		Backend: httpBackend{d}, Feed: d.feed, Users: d.access, Backup: d.backup, Hosts: strings.Fields(c.HTTP.Hosts),
 		KeyBytes: int(c.Limits.KeyBytes), ValueBytes: int(c.Limits.ValueBytes), CommandBytes: int(c.Limits.CommandBytes),
 		Databases: c.Redis.Databases, Requests: c.HTTP.Requests, BodyBytes: int64(c.HTTP.BodyBytes), WriteTimeout: c.HTTP.WriteTimeout,
-		ResponseBytes: int64(d.shares.conversionBytes()), MustYield: d.pressure.mustYield,
+		ResponseBytes: int64(d.shares.conversionBytes()), Pool: &d.pool,
 	})
 }
 
