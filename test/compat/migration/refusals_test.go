@@ -89,6 +89,16 @@ func TestDeletionsOfClientsDelayTheSwitch(t *testing.T) {
 	}
 }
 
+// expirePromptly reads all keys until the test ends. By itself Redis only samples them,
+// and can go for seconds without finding an expired one.
+func (s *server) expirePromptly() {
+	reader := dial(s.t, s.addr)
+	keepDoing(s.t, func() {
+		reader.Do("SCAN", "0", "COUNT", "100000")
+		reader.Do("WAIT", "9", "100") // paces the reads
+	})
+}
+
 func TestExpiryDoesNotDelayTheSwitch(t *testing.T) {
 	emptyCluster(t)
 	redis := startRedis(t, "redis-7.4", t.TempDir())
@@ -98,7 +108,29 @@ func TestExpiryDoesNotDelayTheSwitch(t *testing.T) {
 		redis.call('HSET', 'h' .. i, 'goes', i, 'stays', i)
 		redis.call('HPEXPIRE', 'h' .. i, 100*i, 'FIELDS', 1, 'goes')
 	end`, "0")
+	redis.expirePromptly()
 	raftkv(t, 0, "switch your applications", "migrate", redis.addr, "--finish")
+	if redis.info("expired_keys") == 0 {
+		t.Error("nothing expired")
+	}
+}
+
+func TestExpiryOfSkippedKeysDoesNotDelayTheSwitch(t *testing.T) {
+	emptyCluster(t)
+	redis := startRedis(t, "redis-8.8", t.TempDir())
+	redis.must("EVAL", `for i = 1, 3000 do
+		redis.call('VADD', i, 'VALUES', 2, 1, 2, 'element')
+		redis.call('PEXPIRE', i, 100*i)
+	end`, "0")
+	redis.expirePromptly()
+	m := startMigration(t, redis, "--skip-unsupported", "--finish")
+	testenv.Eventually(t, "the switch", func() bool {
+		out := m.output()
+		if strings.Contains(out, "still receives writes") {
+			t.Fatal("an expiry was taken for a write")
+		}
+		return strings.Contains(out, "switch your applications")
+	})
 	if redis.info("expired_keys") == 0 {
 		t.Error("nothing expired")
 	}

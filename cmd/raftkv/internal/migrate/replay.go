@@ -101,6 +101,11 @@ func (m *migration) replayWrite(sh *shard, name string, args [][]byte) error {
 		if keys, err = m.ownKeys(sh, keys); err != nil || len(keys) == 0 {
 			return err
 		}
+		if name == "del" || name == "unlink" { // a deleted key is no longer left out, and its expiry is no write
+			for _, k := range keys {
+				delete(m.skipped, k)
+			}
+		}
 		if !runs || len(keys) < all || slices.ContainsFunc(keys, m.isSkipped) {
 			m.wrote()
 			m.copyLater(name, keys)
