@@ -37,18 +37,36 @@ func (m *migration) isSkipped(k bulk.Key) bool { return m.skipped[k] != "" }
 func (m *migration) keyspace(s store) (dbs []int, total int64, err error) {
 	// A node answers INFO even when it is cut off from the leader, but not DBSIZE.
 	replies, err := s.Run(0, new(bulk.Pipeline).Add("DBSIZE").Add("INFO", "keyspace").Add("DBSIZE"))
+	if err == nil {
+		err = bulk.FirstError(replies...)
+	}
 	if err != nil {
 		return nil, 0, err
 	}
-	for name, value := range bulk.ParseInfo(replies[1]) {
+	info := bulk.ParseInfo(replies[1])
+	// A proxy or a managed service may leave the databases out, which must not pass for an empty source.
+	_, listed := info["# Keyspace"]
+	listed = listed && min(replies[0].Int, replies[2].Int) == 0
+	for name, value := range info {
 		var db int
 		var keys int64
-		if _, err := fmt.Sscanf(name+" "+value, "db%d keys=%d", &db, &keys); err == nil && m.Selection.HasDB(db) {
+		if _, err := fmt.Sscanf(name+" "+value, "db%d keys=%d", &db, &keys); err != nil {
+			continue
+		}
+		if listed = true; m.Selection.HasDB(db) {
 			dbs, total = append(dbs, db), total+keys
 		}
 	}
-	slices.Sort(dbs)
-	return dbs, total, bulk.FirstError(replies...)
+	switch {
+	case listed:
+		slices.Sort(dbs)
+		return dbs, total, nil
+	case m.Selection.DB != 0:
+		return []int{m.Selection.DB}, 0, nil
+	case m.Selection.OneDB || m.sharded():
+		return []int{0}, replies[2].Int, nil
+	}
+	return nil, 0, errors.New("INFO keyspace does not list the databases; migrate one at a time with --db")
 }
 
 // scan calls visit with pages of all selected keys that exist throughout the call.
