@@ -252,6 +252,7 @@ func newCommandSource(t *testing.T, level uint32, examples []Command) (g *comman
 // learn collects guesses that succeed, a few for each combination of flags. A write must also change the state.
 func (g *commandSource) learn(o *operation, fresh func() *rig) bool {
 	const guesses, wanted, perFlags = 20_000, 12, 4
+	g.Rand = rand.New(rand.NewPCG(1, uint64(o.op))) // a new row must not change the guesses for the others
 	r, found := fresh(), make(map[Flags]int)
 	for i := 0; i < guesses && len(g.examples[o.op]) < wanted; i++ {
 		c, hash := g.guess(o), contentHash(r.m)
