@@ -55,6 +55,7 @@ func TestLargeRepliesAllocateAtMostTwiceTheirSize(t *testing.T) {
 	k.say("xgroup create stream noack 0")
 	k.say("xgroup create stream g 0")
 	k.measure(t, "xreadgroup group g "+strings.Repeat("c", 200)+" streams stream >")
+	const unrelated = 512 << 10 // the allocations are counted for the whole process
 	for _, request := range []string{
 		"dump string", "dump paged", "dump list", "dump hash", "dump set", "dump zset", "dump stream",
 		"sunion set", "sdiff set none", "sort list alpha", "zunion 1 zset",
@@ -71,7 +72,7 @@ func TestLargeRepliesAllocateAtMostTwiceTheirSize(t *testing.T) {
 		"xreadgroup group g " + strings.Repeat("c", 200) + " streams stream 0", "xautoclaim stream g other 0 0 count 20000",
 	} {
 		size, allocated := newTalker(t, addr).measure(t, request)
-		if t.Logf("%.2f times %d bytes: %.50s", float64(allocated)/float64(size), size, request); size < 1<<20 || allocated > 2*size {
+		if t.Logf("%.2f times %d bytes: %.50s", float64(allocated)/float64(size), size, request); size < 1<<20 || allocated > 2*size+unrelated {
 			t.Error("want a large reply and a factor of at most 2")
 		}
 	}
