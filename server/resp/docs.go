@@ -20,7 +20,7 @@ Any node accepts any command. raftkv reports Redis ` + redisVersion + `; replies
 
 - **write**: replicated through the Raft log, and on a quorum's disks when acknowledged.
 - **read**: linearizable; after READONLY, served from local state that may be stale.
-- **local**: answered by this node, even without a leader.
+- **local**: answered by this node, even without a leader, unless it changes a setting of the cluster.
 - **cluster**: changes the whole cluster, such as its membership or users.
 
 | Command | Kind | Since Redis | Complexity | Description |
