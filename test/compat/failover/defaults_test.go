@@ -8,10 +8,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -24,21 +22,22 @@ import (
 	"github.com/raftkv/raftkv/test/compat/cluster"
 )
 
-// Clients that probe their server get one address, a follower's, and keep their default settings. The cluster is
-// that of the README. Each client prints "ok COUNTER", "error TEXT" (their timeouts are short), or "wrong: TEXT".
+// Clients that probe their server get one address, a follower's, and keep their default settings. The cluster has
+// the settings of raftkv dev --standalone. Each client prints "ok COUNTER", "error TEXT" (their timeouts are short), or "wrong: TEXT".
 func TestClientsWithDefaultsAtAFollower(t *testing.T) {
 	host := cluster.Host(0)
-	addrs := []string{host + ":5001", host + ":5002", host + ":5003"}
-	must(t, cluster.CheckFree(append(addrs, host+":5080")...))
-	bin, dir := build(t), testenv.MemoryDir(t) // a busy disk would exceed the default timeouts of the clients
-	t.Cleanup(func() {                         // the nodes end a moment after raftkv dev
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		must(t, selftest.Until(ctx, "the nodes to end", func() (bool, error) { return cluster.CheckFree(addrs...) == nil, nil }))
-	})
-	dev := spawn(t, bin, "dev", "--standalone", "--host", host, "--dir", dir)
-	dev.await(t, "raftkv dev", "Ctrl-C stops", 1)
-	_, follower := findRoles(t, addrs)
+	must(t, cluster.CheckFree(host+":5080"))
+	// A busy disk would exceed the default timeouts of the clients.
+	c, err := cluster.Start(deadline(t), build(t), testenv.MemoryDir(t), host, "redis: {standalone: true}\n")
+	must(t, err)
+	t.Cleanup(c.Stop)
+	var addrs []string
+	for _, n := range c.Nodes {
+		addrs = append(addrs, n.Client)
+	}
+	_, node, err := c.Leader(deadline(t))
+	must(t, err)
+	follower := node.Client
 	_, port, _ := net.SplitHostPort(follower)
 
 	clients := map[string]*output{
@@ -50,33 +49,11 @@ func TestClientsWithDefaultsAtAFollower(t *testing.T) {
 		"redis-commander":  repeat(t, commanderRound(t, follower, host+":5080")),
 	}
 	advance(t, clients)
-	leader, _ := findRoles(t, addrs)
-	must(t, syscall.Kill(leader, syscall.SIGKILL))
-	must(t, selftest.Until(deadline(t), "the leader's death", func() (bool, error) { return syscall.Kill(leader, 0) != nil, nil }))
+	leader, _, err := c.Leader(deadline(t))
+	must(t, err)
+	leader.Kill()
+	must(t, c.Start(leader))
 	advance(t, clients)
-}
-
-// findRoles returns the leader's process id and a follower's address.
-func findRoles(t *testing.T, addrs []string) (leader int, follower string) {
-	pid := regexp.MustCompile(`\nprocess_id:(\d+)`)
-	must(t, selftest.Until(deadline(t), "a leader and a follower", func() (bool, error) {
-		leader, follower = 0, ""
-		for _, addr := range addrs {
-			db := redis.NewClient(&redis.Options{Addr: addr})
-			info, err := db.Info(t.Context(), "server", "raft").Result()
-			db.Close()
-			switch {
-			case err != nil:
-				return false, err
-			case strings.Contains(info, "raft_role:leader"):
-				leader, _ = strconv.Atoi(pid.FindStringSubmatch(info)[1])
-			case strings.Contains(info, "raft_role:follower"):
-				follower = addr
-			}
-		}
-		return leader > 0 && follower != "", nil
-	}))
-	return leader, follower
 }
 
 // advance waits until each client has succeeded five more times, and checks that its counter has only grown.

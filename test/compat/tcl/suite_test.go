@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/internal/testenv"
+	"github.com/raftkv/raftkv/selftest"
 	"github.com/raftkv/raftkv/test/compat/cluster"
 	"github.com/raftkv/raftkv/test/compat/redistest"
 )
@@ -290,93 +292,53 @@ func patch(t *testing.T, dir, file, pattern, by string) {
 	}
 }
 
-// startCluster starts nodes and returns the address of the last one that follows, or of the only one.
+// startCluster starts nodes and returns the address of a follower, or of the only node.
 func startCluster(t *testing.T, raftkv string, nodes int, host string) string {
 	claim, err := net.Listen("tcp", host+":7300") // keeps out a run that starts at the same time
 	if err != nil {
 		t.Fatalf("another run of the suite uses %s: %v", host, err)
 	}
 	t.Cleanup(func() { claim.Close() })
-	for n := range nodes {
-		if err := cluster.CheckFree(fmt.Sprintf("%s:%d", host, 7301+n)); err != nil {
+	c, err := selftest.New(selftest.Options{
+		Bin: raftkv, Host: host, Voters: nodes,
+		Dir: testenv.MemoryDir(t), // the suite writes thousands of keys, one after the other
+		// The suite does not retry, so an election or a timeout on a busy machine would fail it.
+		YAML: "raft: {election_ticks: 500}\nlimits: {request_timeout: 1m}\n",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range c.Nodes {
+		if err := cluster.CheckFree(n.Client, n.HTTP); err != nil {
 			t.Fatal(err)
 		}
 	}
-	// The context ends before the first cleanup: all clusters of a test stop at the same time.
-	cmd := exec.CommandContext(t.Context(), raftkv, "dev", "--nodes", fmt.Sprint(nodes), "--host", host, "--base-port", "7300", "--dir", filepath.Join(memoryDir(t), "cluster"))
-	var said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &said, &said
-	// The suite knows of no leader, and so of none that a busy machine elects: its writes would end as unknown.
-	cmd.Env = append(os.Environ(), "RAFTKV_RAFT_ELECTION_TICKS=500", "RAFTKV_LIMITS_REQUEST_TIMEOUT=1m")
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	cmd.WaitDelay = 30 * time.Second
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
 	t.Cleanup(func() {
-		cmd.Wait()
+		if err := c.Deaths(); err != nil {
+			t.Error(err)
+		}
+		c.Close()
 		if t.Failed() {
-			t.Logf("the cluster said:\n%s", said.String())
+			for _, n := range c.Nodes {
+				t.Logf("end of the log of %s:\n%s", n.Name, n.Tail(30))
+			}
 		}
 	})
-	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
-	defer stop()
-	look := time.NewTicker(50 * time.Millisecond)
-	defer look.Stop()
-	for ; ctx.Err() == nil; <-look.C {
-		leader, follower := "", ""
-		for n := range nodes {
-			addr := fmt.Sprintf("%s:%d", host, 7301+n)
-			var role string
-			if role, err = roleOf(addr); err != nil {
-				break
-			}
-			if role == "master" {
-				leader = addr
-			} else {
-				follower = addr
-			}
-		}
-		switch {
-		case err != nil || leader == "":
-		case nodes == 1:
-			return leader
-		case follower != "":
-			return follower
-		}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := errors.Join(c.Start(), c.Ready(ctx)); err != nil {
+		t.Fatal(err)
 	}
-	t.Fatalf("no leader within a minute: %v", err)
-	return ""
-}
-
-// memoryDir is a directory whose syncs cost nothing, where there is one: nothing here is killed, and the
-// suite writes its thousands of keys one after the other.
-func memoryDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "raftkv-")
+	leader, err := c.Leader(ctx)
 	if err != nil {
-		return t.TempDir()
+		t.Fatal(err)
 	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	return dir
-}
-
-// roleOf is the first element of what ROLE answers.
-func roleOf(addr string) (string, error) {
-	c, err := net.DialTimeout("tcp", addr, time.Second)
-	if err != nil {
-		return "", err
-	}
-	defer c.Close()
-	c.SetDeadline(time.Now().Add(5 * time.Second))
-	fmt.Fprint(c, "ROLE\r\n")
-	r := bufio.NewReader(c)
-	var line string
-	for range 3 { // *n, $n, the word
-		if line, err = r.ReadString('\n'); err != nil {
-			return "", err
+	for _, n := range c.Nodes {
+		if n != leader {
+			return n.Client
 		}
 	}
-	return strings.TrimSpace(line), nil
+	return leader.Client
 }
 
 var (
