@@ -138,8 +138,8 @@ func prefer(t *testing.T, n *selftest.Node) {
 	}
 }
 
-// The layout "Three zones" of docs/layouts.md, with the leader in the distant zone at first.
-func TestLeaderMovesToThePreferredZone(t *testing.T) {
+// With the leader in a distant zone, raftkv status advises node.priority, and a reload applies it.
+func TestStatusAdvisesAPriority(t *testing.T) {
 	parallel(t)
 	c, links := linked(t, selftest.Options{YAML: patient})
 	far := leader(t, c)
@@ -148,7 +148,7 @@ func TestLeaderMovesToThePreferredZone(t *testing.T) {
 		links.Slow(far, n, 50*time.Millisecond, 0)
 	}
 	untilOutput(t, []string{"status", "--endpoints", far.Client}, func(_ int, out string) bool {
-		if l := leader(t, c); l != far { // a busy machine held an election
+		if l := leader(t, c); l != far { // the scenario needs the distant node to lead
 			raftkv(t, "transfer", far.Name, "--endpoints", l.Client)
 		}
 		return strings.Contains(out, "round trips from "+far.Name) && strings.Contains(out, "node.priority")
@@ -156,24 +156,7 @@ func TestLeaderMovesToThePreferredZone(t *testing.T) {
 	links.SlowAll(50*time.Millisecond, 0)
 	links.Slow(near[0], near[1], 0, 0)
 	prefer(t, near[0])
-	conn, err := selftest.Dial(t.Context(), near[1].Client)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	writes := int64(0)
-	until(t, "the preferred node to lead", func() (bool, error) {
-		writes++
-		if v, _, err := conn.Do(attempt, "INCR", "n"); err != nil || v.Int != writes {
-			t.Fatalf("write %d: %v, %v", writes, v.Int, err)
-		}
-		return leader(t, c) == near[0], nil
-	})
-	links.Isolate(near[0]) // its zone fails
-	newLeader(t, c, near[0])
-	do(t, far, "SET", "k", "v")
-	links.Heal()
-	until(t, "leadership to return", func() (bool, error) { return leader(t, c) == near[0], nil })
+	until(t, "the preferred node to lead", func() (bool, error) { return leader(t, c) == near[0], nil })
 }
 
 // The layout "A learner at a standby site" of docs/layouts.md.

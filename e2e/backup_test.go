@@ -141,7 +141,9 @@ func TestBackupOfPausedNode(t *testing.T) {
 	at := "--endpoints=" + strings.Join(c.Endpoints(), ",")
 	noise := rand.NewChaCha8([32]byte{})
 	value := make([]byte, 1<<20)
-	for try := range tries {
+	// Retries only if the pause came too late. The node stays paused until the command has
+	// ended, so a backup from that node was complete before the pause.
+	for try := range 5 {
 		for i := range 32 {
 			_, _ = noise.Read(value) // never fails
 			do(t, c.Nodes[0], "SET", fmt.Sprint(i), string(value))
@@ -178,7 +180,7 @@ func TestBackupOfPausedNode(t *testing.T) {
 		if !strings.Contains(out, "from node "+n.Name) {
 			return
 		}
-		t.Logf("%s was through before it was paused: once more", n.Name)
+		t.Logf("%s finished before it was paused; retrying", n.Name)
 		ready(t, c)
 	}
 	t.Error("no node was ever paused in the middle")
@@ -195,7 +197,7 @@ func TestBackupWithoutLeader(t *testing.T) {
 		other.Kill()
 	}
 	path := filepath.Join(t.TempDir(), "b")
-	inTime(t, 4, "backup", path, "--endpoints="+n.Client)
+	inTime(t, c, 4, "backup", path, "--endpoints="+n.Client)
 	if _, err := os.Stat(path); err == nil {
 		t.Error("there is a file all the same")
 	}

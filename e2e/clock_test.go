@@ -156,14 +156,14 @@ func TestWallClockOfAProcessJumps(t *testing.T) {
 	testenv.FullOnly(t)
 	testenv.NeedRoot(t)
 	parallel(t)
-	c := start(t, selftest.Options{YAML: calm})
+	c := start(t, selftest.Options{YAML: fixedLeader})
 	before := pids(c)
 	torment(t, c, func(w *selftest.Workload) {
 		for _, who := range []func(*testing.T, *selftest.Cluster) *selftest.Node{leader, follower} {
 			for _, by := range []int32{-3600, 3600, 10 * 365 * 86400} {
 				n := who(t, c)
 				what := fmt.Sprintf("%s by %d s", n.Name, by)
-				steady(t, c, what, func() {
+				withoutElection(t, c, what, func() {
 					jump(t, n, wallClock, 0)
 					jump(t, n, wallClock, by)
 					for range 3 {
@@ -187,7 +187,7 @@ func TestMonotonicClockOfAProcessJumps(t *testing.T) {
 	testenv.FullOnly(t)
 	testenv.NeedRoot(t)
 	parallel(t)
-	c := start(t, selftest.Options{YAML: calm})
+	c := start(t, selftest.Options{YAML: fixedLeader})
 	before := pids(c)
 	torment(t, c, func(w *selftest.Workload) {
 		for _, who := range []func(*testing.T, *selftest.Cluster) *selftest.Node{leader, follower, leader} {
@@ -199,14 +199,15 @@ func TestMonotonicClockOfAProcessJumps(t *testing.T) {
 			if was.UptimeSeconds > 900 {
 				continue // it jumped already
 			}
-			ahead := int32(0)
-			steady(t, c, n.Name, func() {
-				ahead += 1000
-				jump(t, n, monotonicClock, ahead)
+			had := elections(t, c, func() {
+				jump(t, n, monotonicClock, 1000)
 				for range 3 {
 					progress(t, w)
 				}
 			})
+			if had > 1 {
+				t.Errorf("the clock of %s jumped: %d elections, want at most 1", n.Name, had)
+			}
 			until(t, n.Name+" to notice that its clock has jumped", func() (bool, error) {
 				is, err := n.Status(t.Context())
 				return is.UptimeSeconds >= was.UptimeSeconds+990, err

@@ -8,23 +8,25 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/internal/tcpproxy"
 	"github.com/raftkv/raftkv/selftest"
 )
 
-// inTime runs a command that ends when its time is over, with a code that tells what
-// it had learned by then. A busy machine gets more time to learn it.
-func inTime(t *testing.T, want int, args ...string) {
+// inTime runs a command that ends at its timeout, with an exit code that tells what it had learned by then.
+// It gets more time only after a stall of the machine.
+func inTime(t *testing.T, c *selftest.Cluster, want int, args ...string) {
 	t.Helper()
-	for _, timeout := range []string{"2s", "8s", "25s"} {
-		out, code := command(t, append(args, "--timeout", timeout)...)
-		if code == want {
-			return
+	timeout := 2 * time.Second
+	unlessStalled(t, c, func() error {
+		out, code := command(t, append(args, "--timeout", timeout.String())...)
+		timeout = min(4*timeout, 25*time.Second)
+		if code != want {
+			return fmt.Errorf("raftkv %v: code %d, want %d; it said: %s", args, code, want, out)
 		}
-		t.Logf("raftkv %v: code %d after %s, want %d; it said: %s", args, code, timeout, want, out)
-	}
-	t.Errorf("raftkv %v: never code %d", args, want)
+		return nil
+	})
 }
 
 // untilOutput repeats a command that changes nothing until its exit code and output are as wanted. It is for commands
@@ -69,11 +71,14 @@ func TestCommandExitCodes(t *testing.T) {
 		{"member list", 0, "n3"},
 		{"member remove nobody", 1, "nobody"},
 	} {
-		out, code := command(t, append(strings.Fields(tc.args), at)...)
-		if code == 4 { // nothing was done: a busy machine has no leader just now
-			leader(t, c)
-			out, code = command(t, append(strings.Fields(tc.args), at)...)
-		}
+		var out string
+		var code int
+		unlessStalled(t, c, func() error {
+			if out, code = command(t, append(strings.Fields(tc.args), at)...); code == 4 { // nothing was done
+				return fmt.Errorf("raftkv %s found no leader", tc.args)
+			}
+			return nil
+		})
 		if code != tc.code || !strings.Contains(out, tc.out) {
 			t.Errorf("raftkv %s: code %d, want %d; it said: %s", tc.args, code, tc.code, out)
 		}
@@ -99,7 +104,7 @@ func TestCommandExitCodes(t *testing.T) {
 		v, outcome, _ := conn.Do(attempt, "EXISTS", "unheard")
 		return outcome != selftest.OK || v.Int == 1
 	})
-	inTime(t, 7, "put", "unheard", "v", "--endpoints="+p.Addr())
+	inTime(t, c, 7, "put", "unheard", "v", "--endpoints="+p.Addr())
 	if p.Bitten() == 0 {
 		t.Error("no answer was lost")
 	}
@@ -110,7 +115,7 @@ func TestCommandExitCodes(t *testing.T) {
 	// Without a quorum there is no leader soon, and a write does surely nothing.
 	other.Pause()
 	notLeading(t, l)
-	inTime(t, 4, "put", "k", "v", "--endpoints="+l.Client)
+	inTime(t, c, 4, "put", "k", "v", "--endpoints="+l.Client)
 	other.Resume()
 	c.Close()
 	for _, args := range []string{"get k", "status", "put k v"} {

@@ -168,7 +168,7 @@ func TestCrashPointsInACluster(t *testing.T) {
 	tries := 0
 	torment(t, c, func(w *selftest.Workload) {
 		// On a busy machine a node may not reach its k-th call in the time that the first round gives it.
-		// Further rounds aim at early calls and wait for them.
+		// Further rounds aim at early calls and wait for them. They only add crashes: a lost entry fails the test in any round.
 		for ; tries < len(aims) || !enough() && tries < 6*len(aims); tries++ {
 			call, k, round := aims[tries%len(aims)].call, aims[tries%len(aims)].k, tries/len(aims)
 			if round > 0 {

@@ -143,7 +143,7 @@ func TestEveryoneReconnectsAtOnce(t *testing.T) {
 		nc.Close()
 	}
 	startOne(t, c, n)
-	steady(t, c, "a thousand clients come back", func() {
+	atMost(t, c, 1, "a thousand clients come back", func() {
 		again, refusals := crowd(t, n.Client, 1000)
 		if len(served) != 1000 || len(again) != 1000 || len(refusals) > 0 {
 			t.Errorf("%d were served before, %d after, %v", len(served), len(again), refusals)

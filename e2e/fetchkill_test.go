@@ -68,7 +68,7 @@ func TestKilledWhileItFetches(t *testing.T) {
 			fetched = err == nil && now.SnapshotIndex >= lacks
 			return fetched, nil
 		})
-		if fetched && kills == 0 && whole < 10 { // a busy machine may fetch all of it between two looks
+		if fetched && kills == 0 && whole < 10 { // retry only the setup: the fetch ended before it could be interrupted
 			whole++
 			leave()
 			continue

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/raftkv/raftkv/internal/testenv"
@@ -93,60 +94,31 @@ func TestPausedLeader(t *testing.T) {
 	})
 }
 
-// PC-01: a follower is killed and comes back under load. Clients of the other two see no
-// error, unless their leader changes at the same time for a reason of its own.
+// PC-01: a follower is killed and comes back under load. Clients of the other two see no error.
 func TestKilledFollowerIsNotNoticed(t *testing.T) {
 	testenv.FullOnly(t)
 	parallel(t)
-	c := start(t, selftest.Options{})
+	c := start(t, selftest.Options{YAML: fixedLeader + patient})
 	victim := follower(t, c)
 	var endpoints []string
-	for _, n := range c.Nodes {
-		if n != victim {
-			endpoints = append(endpoints, n.Client)
-		}
+	for _, n := range others(c, victim) {
+		endpoints = append(endpoints, n.Client)
 	}
-	quiet, noisy, all := 0, 0, 0
 	tormentAt(t, c, endpoints, func(w *selftest.Workload) {
-		for ; quiet < 3; all++ {
-			if all == 30 {
-				t.Fatalf("in %d rounds the leader stayed %d times", all, quiet)
+		withoutElection(t, c, "a follower is killed", func() {
+			for range 3 {
+				unlessStalled(t, c, func() error { // the clients give up on a request after a few seconds
+					before := w.Failed()
+					victim.Kill()
+					progress(t, w)
+					startOne(t, c, victim)
+					progress(t, w)
+					if n := w.Failed() - before; n > 0 {
+						return fmt.Errorf("%d requests failed", n)
+					}
+					return nil
+				})
 			}
-			until(t, "another leader than the victim", func() (bool, error) {
-				l := leader(t, c)
-				if l == victim {
-					write(t, l, "RAFT", "TRANSFER") // it may time out
-				}
-				return l != victim, nil
-			})
-			before, err := leader(t, c).Status(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			failed := w.Failed()
-			victim.Kill()
-			progress(t, w)
-			startOne(t, c, victim)
-			progress(t, w)
-			n := w.Failed() - failed
-			after, err := leader(t, c).Status(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			if before.Term != after.Term {
-				continue
-			}
-			if n == 0 {
-				quiet++
-				continue
-			}
-			// A machine that gives a node no time for seconds lets requests fail as well, but not each time.
-			noisy++
-			t.Logf("%d requests failed, and the leader was the same", n)
-			if noisy == tries {
-				t.Fatalf("requests failed in %d of %d rounds in which the leader was the same", noisy, quiet+noisy)
-			}
-		}
+		})
 	})
-	t.Logf("%d kills, with the same leader before and after", quiet)
 }

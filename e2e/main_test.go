@@ -282,8 +282,9 @@ func until(t *testing.T, what string, ok func() (bool, error)) {
 // repeatable lists the commands that do no harm if a test applies them twice. Tests that send other writes use patient.
 var repeatable = strings.Fields("SET SETRANGE HSET DEL ACL CONFIG SESSION GET EXISTS DBSIZE PING")
 
-// do makes a request at a node, which must answer it. It retries while the node is busy or has no leader,
-// and retries a repeatable command after an unknown outcome too.
+// do makes a request at a node, which must answer it. Like a client, it retries while the node is busy or has no leader,
+// and retries a repeatable command after an unknown outcome too. It never retries a wrong reply. To assert
+// that a request succeeds at the first attempt, use write.
 func do(t *testing.T, n *selftest.Node, args ...string) (answer string) {
 	t.Helper()
 	until(t, fmt.Sprintf("an answer of %s to %.60q", n.Name, args), func() (bool, error) {
@@ -401,30 +402,12 @@ func sameState(t *testing.T, c *selftest.Cluster) {
 	}
 }
 
-// steady makes sure that f costs one election at most: a busy machine may have one
-// anyway, a node that takes every jump for silence has one each time.
-func steady(t *testing.T, c *selftest.Cluster, what string, f func()) {
+// withoutElection fails the test if f advances the term. Start the cluster with fixedLeader.
+func withoutElection(t *testing.T, c *selftest.Cluster, what string, f func()) {
 	t.Helper()
-	atMost(t, c, 1, what, f)
-}
-
-// tries is how often something is done that a starved machine may spoil, and wrong code spoils each time.
-const tries = 5
-
-// atMost makes sure that f costs so many elections at most. It is done again where there were
-// more: a machine that gives nobody any time elects leaders of its own accord, but not each time.
-func atMost(t *testing.T, c *selftest.Cluster, most uint64, what string, f func()) {
-	t.Helper()
-	var all []uint64
-	for range tries {
-		had := elections(t, c, f)
-		if had <= most {
-			return
-		}
-		all = append(all, had)
-		t.Logf("%s: %d elections, and %d at most would do: once more", what, had, most)
+	if had := elections(t, c, f); had > 0 {
+		t.Errorf("%s: %d elections", what, had)
 	}
-	t.Errorf("%s: each time more than %d elections: %v", what, most, all)
 }
 
 // elections is by how much f moves the term on.

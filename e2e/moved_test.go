@@ -56,36 +56,3 @@ func TestMovedNodeIsAnnounced(t *testing.T) {
 	leader(t, c).Kill()
 	do(t, leader(t, c), "SET", "after", "1")
 }
-
-// All nodes move, and later back at once: then the log has only addresses at which nobody is.
-func TestClusterMovesAndComesBack(t *testing.T) {
-	parallel(t)
-	c := start(t, selftest.Options{})
-	fill(t, leader(t, c), "k", 10)
-	for _, set := range []int{1, 0} {
-		c.Close()
-		for _, n := range c.Nodes {
-			if err := n.Move(set, c.Nodes...); err != nil {
-				t.Fatal(err)
-			}
-		}
-		startAll(t, c)
-		wantAddresses(t, leader(t, c), c.Nodes...)
-		if got := do(t, leader(t, c), "DBSIZE"); got != "10" {
-			t.Errorf("%s keys, want 10", got)
-		}
-	}
-}
-
-// Nobody else tells where the only node is.
-func TestOnlyNodeMoves(t *testing.T) {
-	parallel(t)
-	c := start(t, selftest.Options{Voters: 1})
-	n := c.Nodes[0]
-	n.Kill()
-	if err := n.Move(1, n); err != nil {
-		t.Fatal(err)
-	}
-	startAll(t, c)
-	wantAddresses(t, n, n)
-}

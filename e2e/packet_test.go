@@ -127,10 +127,10 @@ func TestBigPacketsVanish(t *testing.T) {
 func TestNewConnectionsAreBlocked(t *testing.T) {
 	testenv.FullOnly(t)
 	parallel(t)
-	c := start(t, selftest.Options{YAML: calm})
+	c := start(t, selftest.Options{YAML: fixedLeader})
 	wire := newWire(t, c)
 	torment(t, c, func(w *selftest.Workload) {
-		steady(t, c, "no new connections", func() {
+		withoutElection(t, c, "no new connections", func() {
 			wire.rule(t, "tcp flags & (syn | ack) == syn")
 			progress(t, w)
 			n := follower(t, c)

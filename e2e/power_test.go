@@ -278,3 +278,31 @@ func TestPowerCutInTheVeryFirstStart(t *testing.T) {
 		t.Error("too little was tested")
 	}
 }
+
+// PL-04: the power of one node goes while the others can't reach each other, and the one
+// with which it had acknowledged is out of reach when it is back: what a client was told must be on its disk.
+func TestPowerCutInAPartition(t *testing.T) {
+	testenv.FullOnly(t)
+	parallel(t)
+	c, disks := startOnDisks(t, 64, selftest.Options{YAML: lowSpace})
+	l := link(t, c)
+	torment(t, c, func(w *selftest.Workload) {
+		for range 2 {
+			old, victim := leaderAndFollower(t, c)
+			late := third(c, old, victim)
+			l.Cut(late, old) // so that the leader and the victim are what acknowledges
+			l.Cut(late, victim)
+			progress(t, w)
+			cut(t, c, disks, victim)
+			l.Heal()
+			l.Isolate(old)
+			if err := victim.Start(); err != nil {
+				t.Fatal(err)
+			}
+			newLeader(t, c, old)
+			progress(t, w)
+			l.Heal()
+			ready(t, c)
+		}
+	})
+}

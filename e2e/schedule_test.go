@@ -47,21 +47,12 @@ func TestScheduledBackups(t *testing.T) {
 		_, maker, _ := strings.Cut(succeed(t, "backup", "show", newest), " by node ")
 		return strings.Fields(maker)[0]
 	}
-	// Another node rightly steps in while the first one stalls.
-	wantMaker := func(want string) {
-		t.Helper()
-		var makers []string
-		for !slices.Contains(makers, want) {
-			if len(makers) == tries {
-				t.Fatalf("backups were made by %v, want %s", makers, want)
-			}
-			makers = append(makers, next())
-		}
-	}
-	wantMaker("n1")
+	next() // package clustertest checks which node makes them
 	until(t, "old backups to go", func() (bool, error) { return len(list()) <= 3, nil })
 	c.Nodes[0].Kill()
-	wantMaker("n2")
+	if maker := next(); maker != "n2" && maker != "n3" {
+		t.Errorf("after the death of n1, the newest backup is by %s", maker)
+	}
 	rest := c.Nodes[1:]
 	if err := os.Rename(dir, dir+"-away"); err != nil {
 		t.Fatal(err)

@@ -86,12 +86,15 @@ func TestSelfTestGoesRed(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			parallel(t)
-			for try := 1; ; try++ { // whether a client looks just where it goes wrong is up to chance
+			// A broken client does damage only if a fault hits it at the right moment. A run that
+			// passes is repeated with another seed; any failure but the expected one ends the test.
+			const seeds = 5
+			for try := 1; ; try++ {
 				r := selfTest(t, 3, 4*time.Second)
 				r.Only = func(name string) bool { return name == tc.fault }
 				r.Break, r.Seed = tc.wrong, r.Seed+uint64(try)
 				v, err := r.Do(t.Context())
-				if err == nil && try < tries {
+				if err == nil && try < seeds {
 					continue
 				}
 				if !contains(err, tc.want) {

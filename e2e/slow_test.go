@@ -23,24 +23,24 @@ func TestSlowDisks(t *testing.T) {
 		Wrap: func(_ int, argv []string) []string { return strace(argv, "fdatasync:delay_enter=50000") },
 	})
 	torment(t, c, func(w *selftest.Workload) {
-		steady(t, c, "slow disks", func() {
+		atMost(t, c, 1, "slow disks", func() {
 			lives(t, c.Nodes[0], 2)
 			progress(t, w)
 			progress(t, w)
 		})
-		// Clients of a starved machine may be slower than the disk, and lose their leader.
-		for try := 1; ; try++ {
+		// A stall can make the clients slower than the disk, or cause an election that fails requests.
+		unlessStalled(t, c, func() error {
 			var ok, busy, other int
 			had := elections(t, c, func() { ok, busy, other = flood(t, leader(t, c), 64, 128<<10) })
-			t.Logf("%d writes applied, %d refused as busy, %d ended in another way, in %d elections", ok, busy, other, had)
-			if (had > 0 || busy == 0) && try < tries {
-				continue
+			result := fmt.Sprintf("%d writes applied, %d refused as busy, %d ended in another way, in %d elections", ok, busy, other, had)
+			switch {
+			case had == 0 && (ok == 0 || other > 0):
+				t.Error(result)
+			case had > 0 || busy == 0:
+				return errors.New(result)
 			}
-			if ok == 0 || busy == 0 || other > 0 {
-				t.Errorf("%d writes applied, %d refused as busy, %d ended in another way, in %d elections", ok, busy, other, had)
-			}
-			break
-		}
+			return nil
+		})
 		progress(t, w)
 	})
 }

@@ -79,7 +79,7 @@ func TestDifferentBootClocks(t *testing.T) {
 	parallel(t)
 	offsets := []int{3600, 365 * 86400, 86400}
 	var apart atomic.Bool
-	c := start(t, selftest.Options{Wrap: func(i int, argv []string) []string {
+	c := start(t, selftest.Options{YAML: fixedLeader, Wrap: func(i int, argv []string) []string {
 		if !apart.Load() {
 			return argv
 		}
@@ -102,7 +102,7 @@ func TestDifferentBootClocks(t *testing.T) {
 	torment(t, c, func(w *selftest.Workload) {
 		for _, n := range c.Nodes { // and it would stand still for the last one, which follows a later one
 			leads(t, c, n)
-			steady(t, c, "clocks apart, "+n.Name+" leads", func() {
+			withoutElection(t, c, "clocks apart, "+n.Name+" leads", func() {
 				do(t, follower(t, c), "SET", "gone", "v", "PX", "1")
 				until(t, "the key to expire", func() (bool, error) { return do(t, n, "EXISTS", "gone") == "0", nil })
 				if do(t, n, "EXISTS", "stays") != "1" {
