@@ -32,17 +32,22 @@ func (d *daemon) budget() budget { return budgetOf(d.cfg.Memory, processMemory()
 // usableMemory is the bound for the garbage collector, which must also respect a cgroup below memory.budget.
 func (d *daemon) usableMemory() uint64 { return min(uint64(d.budget()), processMemory()) }
 
-// capacity is the share of the data.
-func (b budget) capacity() int64 { return int64(b - b/3 - min(b/2, 96<<20)) }
+// capacity is the share of the data: two thirds, and what the log leaves of a twelfth.
+func (b budget) capacity() int64 {
+	return int64(b - b/3 - min(b/2, 96<<20) + max(b/12-budget(b.log()), 0))
+}
 
-// log is the share of the Raft log. A small node gives it more, since it bounds the size of a request.
-func (b budget) log() config.Bytes { return config.Bytes(max(b/12, min(b/5, 64<<20))) &^ (1<<20 - 1) }
+// log is the share of the Raft log in memory. It holds four of the largest requests, up to their default limit.
+func (b budget) log() config.Bytes {
+	return config.Bytes(max(b/24, min(b/15, 4*48<<20), min(b/5, longLogMemory))) &^ (1<<20 - 1)
+}
+
+// oldValues is the share of the values that a snapshot holds for keys that are written meanwhile.
+func (b budget) oldValues() config.Bytes { return max(config.Bytes(b/24), b.log()/2) }
 
 // command is the size of the largest request. Four must fit the log (see retainedBytes), and a node
 // holds about ten copies of one between socket, peers, disk and reply.
-func (b budget) command() config.Bytes {
-	return min(b.log()/4, config.Bytes(max(b/60, min(b/24, 9<<20))))
-}
+func (b budget) command() config.Bytes { return config.Bytes(max(b/60, min(b/24, 9<<20))) }
 
 // share returns a fraction of the budget that fits an int on every system.
 func (b budget) share(divisor budget) int { return int(min(b/divisor, 1<<30)) }
@@ -94,11 +99,11 @@ func (b budget) fit(c config.Config) config.Config {
 	if !keepsLongLog(c) {
 		lower(&c.Snapshot.LogBytes, log/2)
 	}
-	lower(&c.Snapshot.OverlayBytes, log/2)
+	lower(&c.Snapshot.OverlayBytes, b.oldValues())
 	lower(&c.Limits.ApplyBytes, log/8)
 	lower(&c.Limits.CommandBytes, command)
 	lower(&c.Limits.ValueBytes, command-c.Limits.KeyBytes-1024)
-	lower(&c.Backup.ArchiveBufferBytes, log/2) // mostly entries that the log holds anyway
+	lower(&c.Backup.ArchiveBufferBytes, b.oldValues())
 	lower(&c.Feed.Bytes, all/64)
 	lower(&c.Redis.OutputBytes, all/16)
 	lower(&c.HTTP.BodyBytes, max(all/32, 2*c.Limits.CommandBytes))

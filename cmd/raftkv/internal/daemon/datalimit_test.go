@@ -26,6 +26,19 @@ func TestSharesFitTheBudget(t *testing.T) {
 	}
 }
 
+// The rules of docs/memory.md.
+func TestSizingRulesHoldTheData(t *testing.T) {
+	for data := int64(1 << 20); data <= 1<<40; data += data / 8 {
+		b := budget(data*3/2 + 144<<20)
+		if data >= 4<<30 {
+			b = budget(data*142/100 + 144<<20)
+		}
+		if b.capacity() < data-1 {
+			t.Errorf("a budget of %d holds %d bytes, want %d", b, b.capacity(), data)
+		}
+	}
+}
+
 func TestSettingsFollowTheMembers(t *testing.T) {
 	member := func(capacity, maxMemory int64) memberMemory { return memberMemory{capacity, maxMemory, "noeviction"} }
 	now := statemachine.MemorySettings{Capacity: 100, Max: statemachine.MaxMemory{Bytes: 7}} // after a CONFIG SET
