@@ -80,6 +80,7 @@ func (n *Node) AppendState(b []byte, c *Checker, as raft.Naming, forget bool) []
 		}
 	}
 	b = appendIDs(b, n.App.Last, n.Queue)
+	b = num(appendIDs(b, raft.EntryID{}, n.Loading), uint64(n.Unreadable), flag(n.HoldLoads))
 	if n.Fetch != nil {
 		b = num(b, uint64(as.ID(n.Fetch.From)), uint64(n.Fetch.Meta.Last.Index))
 	}

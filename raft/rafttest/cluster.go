@@ -44,10 +44,14 @@ type Node struct {
 	Lost  []uint64
 	Soft  raft.Soft
 
+	Loading    []raft.Entry // released entries that are being read from the disk
+	Unreadable raft.Index   // after a failed read: nothing is read until the log is compacted up to here
+
 	// What the driver takes from Output. HoldWrites takes no writes at all.
 	HoldWrites bool
 	ApplyBytes int  // 0 is plenty
 	HoldApply  bool // entries stay in Queue until Apply
+	HoldLoads  bool // entries stay in Loading until Loaded or FailLoad
 	Gather     bool // a leader holds new commands back: Room.Hold
 
 	Full bool // what SetFull said last
@@ -123,6 +127,7 @@ func (c *Cluster) Start(n *Node) error {
 	}
 	n.Queue, n.Fetch, n.Ready, n.Lost, n.Soft = nil, nil, nil, nil, raft.Soft{}
 	n.Gather, n.Full = false, false
+	n.Loading, n.Unreadable = nil, 0
 	c.Check.started(n)
 	c.did(n, "start")
 	return nil
@@ -208,19 +213,6 @@ func (c *Cluster) Flush(n *Node) raft.Output {
 		c.Apply(n, len(n.Queue))
 	}
 	return out
-}
-
-// release releases entries, and loads what the core misses.
-func (c *Cluster) release(n *Node) {
-	last := n.App.Last.Index
-	n.Core.Release(last - min(last, c.Tail))
-	for from, to, ok := n.Core.Missing(); ok; from, to, ok = n.Core.Missing() {
-		d := &n.Disk.Durable
-		check(from > d.Base.Index && to <= n.Disk.Last().Index, "node %v misses entries %d to %d, which its disk lacks", n.ID, from, to)
-		err := n.Core.Loaded(slices.Clone(d.Entries[from-d.Base.Index-1 : to-d.Base.Index]))
-		check(err == nil, "node %v: %v", n.ID, err)
-	}
-	c.verify(n)
 }
 
 // Apply applies the first k entries that wait in the queue and tells the core.

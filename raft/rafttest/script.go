@@ -60,6 +60,8 @@ func (s *Script) Output() []byte {
 //	hold ID / land ID [silent] / release ID   its disk: stop, do one write, go on
 //	crash ID [landed=N] / start ID / forget ID   forget: crashed, one write back, fence up
 //	tail N                             from now on cores keep only N applied entries in memory
+//	slowloads ID / loaded ID           from now on its reads of released entries wait / the one under way ends
+//	failload ID [wrong=1]              it ends with an I/O error, or with entries that the log does not have
 //	cut A->B... / mend / lose          messages are dropped when they would be delivered / all that are under way
 //	cut entries:A->B                   only messages that carry entries are
 //	read ID / transfer ID TO / unreachable ID OF / full ID on|off / fence ID
@@ -248,6 +250,18 @@ func (s *Script) play(line, cmd string, args []string) {
 		s.flush(node(0))
 	case "tail":
 		s.C.Release, s.C.Tail = true, raft.Index(s.num(pos[0]))
+	case "slowloads":
+		node(0).HoldLoads = true
+	case "loaded", "failload":
+		switch {
+		case node(0).Loading == nil:
+			s.printf("%s loads nothing", pos[0])
+		case cmd == "loaded":
+			s.C.Loaded(node(0))
+		default:
+			s.C.FailLoad(node(0), opts["wrong"] != "")
+		}
+		s.flush(node(0))
 	case "fetched":
 		if node(0).Fetch == nil {
 			s.printf("%s fetches nothing", pos[0])
@@ -345,7 +359,8 @@ func (s *Script) flush(n *Node) {
 			s.printf("%v %v", n.ID, out.Write)
 		}
 		if s.held[n.ID] || len(n.Disk.Flight) == 0 {
-			if out.Write == nil && len(out.Messages) == 0 && n.Core.Term() == term {
+			replays := s.C.Release && len(out.Committed) > 0 // the next flush loads more
+			if out.Write == nil && len(out.Messages) == 0 && n.Core.Term() == term && !replays {
 				return
 			}
 			continue

@@ -5,7 +5,7 @@ import "fmt"
 // Kind is a kind of event.
 type Kind uint8
 
-// The kinds of events. All but Deliver, Land, Fetched, Applied and Release are bounded by a Budget.
+// The kinds of events. All but Deliver, Land, Fetched, Applied, Release and Loaded are bounded by a Budget.
 const (
 	Deliver   Kind = iota // a message arrives
 	Land                  // a disk ends its oldest write
@@ -31,6 +31,8 @@ const (
 	Gather                // a leader begins to hold new commands back
 	Release               // and no longer does
 	Burst                 // no event: how often one comes of which a node takes no output before its next one
+	Loaded                // a read of released entries ends; an event only in budgets with FailLoad
+	FailLoad              // such a read for a follower fails; the node may then take a Snapshot without a budget for it
 	kinds
 )
 
@@ -41,6 +43,7 @@ func (k Kind) String() string {
 	return [...]string{
 		"deliver", "land", "again", "crash", "forget", "bid", "timeout", "beat", "deaf", "hang", "gone", "full",
 		"propose", "read", "snapshot", "fetched", "unfetched", "applied", "transfer", "giveup", "change", "gather", "release", "burst",
+		"loaded", "failload",
 	}[k]
 }
 
@@ -53,7 +56,7 @@ type Budget struct {
 	// line, as a trace prints them, and what Player.Play knows beside them.
 	Prefix string
 	// Limit is how often an event of this kind may happen on the way. Kinds that
-	// are missing do not happen; Deliver, Land, Fetched, Applied and Release have no limit.
+	// are missing do not happen; Deliver, Land, Fetched, Applied, Release and Loaded have no limit.
 	Limit map[Kind]uint8
 	// Lazy appliers take their time: each Applied is an event.
 	Lazy bool
@@ -63,6 +66,9 @@ type Budget struct {
 	// States is how many distinct states may be seen before the search is cut.
 	States int
 }
+
+// slowLoads reports whether reads of released entries take time, so that other events can come between.
+func (b Budget) slowLoads() bool { return b.Limit[FailLoad] > 0 }
 
 // symmetric tells whether the nodes are alike but for their names. Who hears that its
 // leader is gone stands the sooner the lower its name is.

@@ -1,5 +1,10 @@
 package search
 
+import (
+	"fmt"
+	"strings"
+)
+
 // States to begin with, as commands of scenarios. Disks are not held in them.
 const (
 	// led: node 1 leads term 1, and everybody knows that its no-op is committed.
@@ -61,17 +66,6 @@ const (
 		deliver only=2->1
 		deliver only=1->2
 		lose
-	`
-	// released: nodes 1 and 2 have the log up to 3 only on disk; node 3 has only the no-op.
-	released = `
-		tail 0
-	` + led + `
-		cut 1->3
-		propose 1 x y
-		settle
-		beat 1
-		settle
-		mend
 	`
 	// changing: node 1 has appended, and told nobody, that node 3 leaves.
 	changing = led + `
@@ -149,6 +143,19 @@ const (
 	`
 )
 
+// released is a state in which nodes keep tail applied entries in memory. Node 3 has only the no-op, and
+// at least one of the entries that it lacks is only on the disks of nodes 1 and 2.
+func released(tail int) string {
+	return fmt.Sprintf("tail %d", tail) + led + `
+		cut 1->3
+		propose 1` + strings.Repeat(" x", max(2, tail+1)) + `
+		settle
+		beat 1
+		settle
+		mend
+	`
+}
+
 type limits = map[Kind]uint8
 
 // Small are the budgets of every run: some seconds together.
@@ -161,7 +168,11 @@ func Small() []Budget {
 		{Name: "divergent", Nodes: 3, Writes: 2, Prefix: divergent, Limit: limits{Beat: 2, Crash: 1}, States: 2e4},
 		{Name: "snapshot", Nodes: 3, Writes: 2, Prefix: offered, Limit: limits{Beat: 1, Crash: 1}, States: 2e4},
 		{Name: "late fetch", Nodes: 3, Writes: 2, Prefix: late, Limit: limits{Beat: 1}, States: 1e4},
-		{Name: "released", Nodes: 3, Writes: 2, Prefix: released, Limit: limits{Beat: 1, Crash: 1, Snapshot: 1}, States: 1e4},
+		{Name: "released", Nodes: 3, Writes: 2, Prefix: released(0), Limit: limits{Beat: 1, Crash: 1, Snapshot: 1}, States: 1e4},
+		{Name: "failing load, 0 in memory", Nodes: 3, Writes: 1, Prefix: released(0), Limit: limits{Beat: 1, Snapshot: 1, FailLoad: 1}, States: 5e3},
+		{Name: "failing load, 1 in memory", Nodes: 3, Writes: 1, Prefix: released(1), Limit: limits{Beat: 1, FailLoad: 1}, States: 5e3},
+		{Name: "failing load, 2 in memory", Nodes: 3, Writes: 1, Prefix: released(2), Limit: limits{Beat: 1, FailLoad: 1}, States: 5e3},
+		{Name: "failing load, 3 in memory", Nodes: 3, Writes: 1, Prefix: released(3), Limit: limits{Beat: 1, FailLoad: 1}, States: 5e3},
 		{Name: "change", Nodes: 3, Writes: 1, Prefix: changing, Limit: limits{Bid: 1, Beat: 1}, States: 1e4},
 		{Name: "promotion", Nodes: 3, Writes: 1, Prefix: promoted, Limit: limits{Bid: 1}, States: 1e4},
 		{Name: "fence", Nodes: 3, Writes: 1, Prefix: fenced, Limit: limits{Bid: 1, Beat: 1}, States: 1e4},
@@ -185,7 +196,7 @@ func Middle() []Budget {
 		{Name: "writes to the end", Nodes: 3, Writes: 2, Prefix: led, Limit: limits{Propose: 1, Crash: 1, Bid: 1}, States: 2e5},
 		{Name: "divergent and a bid", Nodes: 3, Writes: 2, Prefix: divergent, Limit: limits{Beat: 1, Bid: 1}, States: 7e4},
 		{Name: "snapshot and a bid", Nodes: 3, Writes: 2, Prefix: offered, Limit: limits{Beat: 1, Crash: 1, Bid: 1}, States: 7e4},
-		{Name: "released and a bid", Nodes: 3, Writes: 1, Prefix: released, Limit: limits{Beat: 1, Crash: 1, Bid: 1}, States: 7e4},
+		{Name: "released and a bid", Nodes: 3, Writes: 1, Prefix: released(0), Limit: limits{Beat: 1, Crash: 1, Bid: 1, FailLoad: 1}, States: 7e4},
 		{Name: "change and crash", Nodes: 3, Writes: 1, Prefix: changing, Limit: limits{Bid: 2, Crash: 1}, States: 7e4},
 		{Name: "changes", Nodes: 3, Writes: 1, Prefix: led, Limit: limits{Change: 2, Bid: 1}, Changes: []string{"demote 3", "remove 2", "promote 3"}, States: 7e4},
 		{Name: "promotion and beats", Nodes: 3, Writes: 1, Prefix: promoted, Limit: limits{Bid: 1, Beat: 1}, States: 7e4},
@@ -222,6 +233,7 @@ func Large() []Budget {
 		{Name: "full disks and a crash", Nodes: 3, Writes: 1, Prefix: led, Limit: limits{Full: 2, Propose: 1, Bid: 1, Crash: 1}, States: 3e6},
 		{Name: "dead leaders and a crash", Nodes: 3, Writes: 1, Prefix: led, Limit: limits{Gone: 2, Crash: 1}, States: 3e6},
 		{Name: "snapshots, lazy appliers", Nodes: 3, Writes: 1, Prefix: led, Lazy: true, Limit: limits{Propose: 2, Snapshot: 1, Beat: 1, Unfetched: 1}, States: 3e6},
+		{Name: "failing loads", Nodes: 3, Writes: 2, Prefix: released(1), Limit: limits{Beat: 2, Propose: 1, Snapshot: 1, Crash: 1, Bid: 1, FailLoad: 2}, States: 3e6},
 		{Name: "more commands held back", Nodes: 3, Writes: 1, Prefix: led, Limit: limits{Propose: 2, Gather: 1, Bid: 1}, States: 3e6},
 		{Name: "transfers", Nodes: 3, Writes: 1, Prefix: led, Limit: limits{Transfer: 2, GiveUp: 1, Propose: 1, Bid: 1}, States: 3e6},
 		{Name: "five voters", Nodes: 5, Writes: 1, Limit: limits{Bid: 1, Crash: 1}, States: 3e6},

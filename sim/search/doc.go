@@ -10,7 +10,8 @@
 //
 // A node takes output behind each event, as a loop of node does that is quick. With Burst
 // it takes several first, in the order of the loop's inbox; with Gather a leader holds
-// new commands back; with Lazy its applier takes its time. What else a loop may do makes no
+// new commands back; with Lazy its applier takes its time; with FailLoad reads of released
+// entries take time too, and can fail. What else a loop may do makes no
 // difference: a disk that has ended a write and not yet said so is a disk that will.
 //
 // The search is breadth first, so what breaks

@@ -9,7 +9,7 @@ import (
 )
 
 // event is one thing that happens. Its arg is the place of the message in net,
-// the writes that a crash leaves, the node that shall lead, or the change. With
+// the writes that a crash leaves, the node that shall lead, the change, or 1 for a load of wrong entries. With
 // more the node takes no output behind it: the next event is one of the same node, and shares it.
 type event struct {
 	kind Kind
@@ -57,7 +57,7 @@ func (k Kind) step() (at, then uint8) {
 		return stepDisk, stepDisk
 	case Applied:
 		return stepApplier, stepApplier
-	case Snapshot, Fetched, Unfetched, Full:
+	case Snapshot, Fetched, Unfetched, Full, Loaded, FailLoad:
 		return stepFiles, stepFiles
 	case Gone:
 		return stepLinks, stepLinks
@@ -115,6 +115,13 @@ func (s *state) nodeEvents(b *Budget, n *rafttest.Node, out []event) []event {
 			add(Unfetched, 0)
 		}
 	}
+	if n.Loading != nil {
+		add(Loaded, 0)
+		if s.left[FailLoad] > 0 && !n.Replaying() { // a failed replay is a Crash
+			add(FailLoad, 0)
+			add(FailLoad, 1)
+		}
+	}
 	if s.left[Full] > 0 {
 		add(Full, 0)
 	}
@@ -138,7 +145,7 @@ func (s *state) nodeEvents(b *Budget, n *rafttest.Node, out []event) []event {
 	if s.left[Beat] > 0 && n.Core.Role() != raft.Follower {
 		add(Beat, 0)
 	}
-	if s.left[Snapshot] > 0 && n.App.Last.Index > n.Disk.Durable.Snapshot.Last.Index {
+	if (s.left[Snapshot] > 0 || n.Unreadable != 0) && n.App.Last.Index > n.Disk.Durable.Snapshot.Last.Index {
 		add(Snapshot, 0)
 	}
 	if !leads {
@@ -192,6 +199,10 @@ func (s *state) text(b *Budget, e event) string {
 		return fmt.Sprintf("%s %v %s", cmd, e.node, rest)
 	case Propose:
 		return fmt.Sprintf("propose %v %s", e.node, s.word())
+	case FailLoad:
+		if e.arg == 1 {
+			return fmt.Sprintf("failload %v wrong=1", e.node)
+		}
 	case Gone:
 		return fmt.Sprintf("unreachable %v %d", e.node, e.arg)
 	case Full:
@@ -292,6 +303,10 @@ func (t *state) happen(b *Budget, n *rafttest.Node, e event, before *state) bool
 		c.Fetched(n)
 	case Unfetched:
 		c.Unfetched(n)
+	case Loaded:
+		c.Loaded(n)
+	case FailLoad:
+		c.FailLoad(n, e.arg == 1)
 	case Applied:
 		c.Apply(n, len(n.Queue))
 	case Transfer:

@@ -40,6 +40,9 @@ func (b Budget) hold(c *rafttest.Cluster) string {
 		if b.Lazy {
 			fmt.Fprintf(&out, "apply %v off\n", n.ID)
 		}
+		if b.slowLoads() {
+			fmt.Fprintf(&out, "slowloads %v\n", n.ID)
+		}
 	}
 	return out.String()
 }
@@ -69,7 +72,7 @@ func prepare(b Budget) (s *state, err error) {
 		if n.Core == nil {
 			return nil, fmt.Errorf("node %v is down", n.ID)
 		}
-		n.Ready, n.Lost, n.HoldApply = nil, nil, b.Lazy
+		n.Ready, n.Lost, n.HoldApply, n.HoldLoads = nil, nil, b.Lazy, b.slowLoads()
 		s.rehash(n)
 	}
 	return s, nil
