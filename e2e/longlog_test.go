@@ -12,12 +12,13 @@ import (
 	"github.com/raftkv/raftkv/selftest"
 )
 
-// A follower that missed less than the data gets those entries from the leader's disk, across a
-// snapshot of the leader. After kills, all nodes replay their logs from disk.
+// A follower that missed writes of 40 % of the data size to 100 keys gets those entries from the leader's disk, across a
+// snapshot of the leader. Log and snapshots have their default settings, and the writes exceed the 32 MiB that
+// snapshot.keep_entries retains in any case. After kills, all nodes replay their logs from disk.
 func TestFollowerGetsWhatItMissedFromDisk(t *testing.T) {
 	parallel(t)
 	const size = 100_000
-	c := start(t, selftest.Options{YAML: fixedLeader + patient + "snapshot: {keep_entries: 1}\n"})
+	c := start(t, selftest.Options{YAML: fixedLeader + patient})
 	settle(t, c)
 	lead, away := leaderAndFollower(t, c)
 	fillWith(t, lead, "data", 1000, size)
@@ -26,7 +27,20 @@ func TestFollowerGetsWhatItMissedFromDisk(t *testing.T) {
 	for range 4 {
 		fillWith(t, lead, "data", 100, size+1)
 	}
+	until(t, "the leader to count the follower as absent", func() (bool, error) {
+		s, err := lead.Status(t.Context())
+		for _, m := range s.Members {
+			if m.Name == away.Name {
+				return !m.Active, nil
+			}
+		}
+		return false, err
+	})
 	do(t, lead, "RAFT", "SNAPSHOT")
+	until(t, "the leader to compact its log", func() (bool, error) {
+		s, err := lead.Status(t.Context())
+		return s.LogFirstIndex > 1000, err
+	})
 	until(t, "the leader to release its log", func() (bool, error) { return metric(t, lead, "raftkv_log_bytes") < 20<<20, nil })
 	startOne(t, c, away)
 	sameState(t, c)
