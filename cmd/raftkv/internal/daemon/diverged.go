@@ -1,12 +1,9 @@
 package daemon
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 
 	"github.com/raftkv/raftkv/internal/exit"
 	"github.com/raftkv/raftkv/internal/smallfile"
@@ -15,20 +12,13 @@ import (
 	"github.com/raftkv/raftkv/snapshot"
 )
 
-// A node whose state was found to be wrong leaves this file: a small file with
-// the entry (8 bytes, big endian) that a snapshot of another node must reach.
-// It stays until such a snapshot is here, however often the process ends before.
-const (
-	DivergedFile = "diverged"
-	divergedKind = "diverged"
-)
-
-func (d *daemon) divergedPath() string { return filepath.Join(d.cfg.Node.DataDir, DivergedFile) }
+// DivergedFile is the marker of a node whose state was found to be wrong. It holds the index that a snapshot
+// of another node must reach, and stays across restarts until such a snapshot has been fetched.
+const DivergedFile = "diverged"
 
 // noteDiverged makes sure that the next start does not use this state, and says so.
 func (d *daemon) noteDiverged(e *node.DivergedError) string {
-	err := smallfile.Write(d.divergedPath(), divergedKind, binary.BigEndian.AppendUint64(nil, uint64(e.Index)))
-	if err != nil {
+	if err := d.marker(DivergedFile).write(uint64(e.Index)); err != nil {
 		return fmt.Sprintf("exiting; recording the divergence failed (%v), so the next start would reuse this state: empty %s and add the node again: ",
 			err, d.cfg.Node.DataDir)
 	}
@@ -37,19 +27,16 @@ func (d *daemon) noteDiverged(e *node.DivergedError) string {
 
 // divergedAt is the entry that a fetched snapshot must reach, 0 if the own state is good.
 func (d *daemon) divergedAt() (raft.Index, error) {
-	b, err := smallfile.Read(d.divergedPath(), divergedKind)
+	numbers, err := d.marker(DivergedFile).read(1)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return 0, nil
-	case err == nil && len(b) != 8:
-		err = fmt.Errorf("%s: %d bytes, want 8: %w", d.divergedPath(), len(b), smallfile.ErrDamaged)
-		fallthrough
 	case errors.Is(err, smallfile.ErrDamaged), errors.Is(err, smallfile.ErrVersion):
 		return 0, exit.With(exit.Damaged, fmt.Errorf("the local state has diverged, and the index of the divergence is unreadable: %w; empty %s and add the node again", err, d.cfg.Node.DataDir))
 	case err != nil:
 		return 0, err
 	}
-	index := raft.Index(binary.BigEndian.Uint64(b))
+	index := raft.Index(numbers[0])
 	d.refetching = true
 	d.log.Warn("the local state has diverged; fetching it from another node", "index", uint64(index))
 	return max(index, 1), nil
@@ -74,11 +61,7 @@ func (d *daemon) checkRefetch() {
 	if !d.refetching || d.node.Status().Refetch {
 		return
 	}
-	err := os.Remove(d.divergedPath())
-	if err == nil {
-		err = smallfile.SyncDir(d.cfg.Node.DataDir)
-	}
-	if err != nil {
+	if err := d.marker(DivergedFile).remove(); err != nil {
 		d.log.Warn("the state is repaired, but the next start will fetch it again", "error", err)
 	}
 	d.refetching = false

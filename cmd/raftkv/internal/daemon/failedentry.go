@@ -2,36 +2,25 @@ package daemon
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/raftkv/raftkv/internal/backup"
-	"github.com/raftkv/raftkv/internal/smallfile"
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/raft"
 )
 
-// A node that panics on a committed entry leaves a small file with that entry's term and index (8 bytes each, big
-// endian). It tells the next start to halt if the entry fails again, and is removed once the entry is applied.
-const (
-	failedEntryFile = "failed-entry"
-	failedEntryKind = "failed-entry"
-)
-
-func (d *daemon) failedEntryPath() string { return filepath.Join(d.cfg.Node.DataDir, failedEntryFile) }
+// failedEntryFile is the marker of a node that panicked on a committed entry. It holds that entry's term and index,
+// tells the next start to halt if the entry fails again, and is removed once the entry is applied.
+const failedEntryFile = "failed-entry"
 
 // recordFailedEntry writes the file, and returns the start of the log line before the exit.
 func (d *daemon) recordFailedEntry(e raft.Entry) string {
-	b := binary.BigEndian.AppendUint64(nil, uint64(e.Term))
-	b = binary.BigEndian.AppendUint64(b, uint64(e.Index))
 	what := fmt.Sprintf("entry %d (%s) cannot be applied; exiting", e.Index, backup.Operation(e))
-	if err := smallfile.Write(d.failedEntryPath(), failedEntryKind, b); err != nil {
+	if err := d.marker(failedEntryFile).write(uint64(e.Term), uint64(e.Index)); err != nil {
 		return fmt.Sprintf("%s. Recording that failed (%v), so the next start cannot halt; see raftkv data salvage --help: ", what, err)
 	}
 	return what + ", and the next start tries it again: "
@@ -40,18 +29,15 @@ func (d *daemon) recordFailedEntry(e raft.Entry) string {
 // readFailedEntry sets d.failedEntry, and marks that entry as committed if it is in the log. The stored commit index
 // lags, and with the other nodes halted there would be no leader to say so.
 func (d *daemon) readFailedEntry(durable *raft.Durable) {
-	b, err := smallfile.Read(d.failedEntryPath(), failedEntryKind)
+	numbers, err := d.marker(failedEntryFile).read(2)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
-	}
-	if err == nil && len(b) != 16 {
-		err = fmt.Errorf("%s: %d bytes, want 16: %w", d.failedEntryPath(), len(b), smallfile.ErrDamaged)
 	}
 	if err != nil {
 		d.log.Warn("ignoring the record of a failed entry; it is safe to remove", "error", err)
 		return
 	}
-	id := raft.EntryID{Term: raft.Term(binary.BigEndian.Uint64(b)), Index: raft.Index(binary.BigEndian.Uint64(b[8:]))}
+	id := raft.EntryID{Term: raft.Term(numbers[0]), Index: raft.Index(numbers[1])}
 	if slices.ContainsFunc(durable.Entries, func(e raft.Entry) bool { return e.EntryID == id }) {
 		durable.State.Commit = max(durable.State.Commit, id.Index)
 	}
@@ -79,7 +65,7 @@ func (d *daemon) clearFailedEntry(ctx context.Context) {
 		case <-time.After(watchEvery / 10):
 		}
 	}
-	if err := os.Remove(d.failedEntryPath()); err != nil {
+	if err := d.marker(failedEntryFile).remove(); err != nil {
 		d.log.Warn("the record of a failed entry could not be removed", "error", err)
 	}
 	d.log.Info("the node is past the entry that failed before", "index", uint64(d.failedEntry))
