@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/raftkv/raftkv/internal/testenv"
@@ -39,14 +40,14 @@ func TestCores(t *testing.T) {
 		}
 	})
 	const lanes = 4
+	var failed atomic.Int32 // of all lanes: a bug may show only in the seeds of some
 	for lane := range uint64(lanes) {
 		t.Run(fmt.Sprint(lane), func(t *testing.T) {
 			t.Parallel()
-			failed := 0
-			for seed := from + lane; seed < from+seeds && failed < 3; seed += lanes {
+			for seed := from + lane; seed < from+seeds && failed.Load() < 3; seed += lanes {
 				res := Run(seed, nil)
 				if res.Err != nil {
-					failed++
+					failed.Add(1)
 					t.Errorf("seed %d: %v\nreplay: go test ./sim/cores -run TestSeed -seed %d -steps -v", seed, res.Err, seed)
 				}
 				mu.Lock()
