@@ -101,6 +101,50 @@ func TestUnreadableLogIsReplacedByASnapshot(t *testing.T) {
 	}
 }
 
+func TestWrongEntriesFromDiskAreAFailedRead(t *testing.T) {
+	c, h := longCluster(t)
+	away := c.host(3)
+	away.down = true
+	c.write(h, "", longState/4)
+	for i := range h.disk.Entries {
+		h.disk.Entries[i].Term++
+	}
+	away.down = false
+	c.tick(5 * lookTicks)
+	if away.metrics.Fetches.Load() != 1 || away.m.Hash() != h.m.Hash() || h.metrics.LogReadErrors.Load() == 0 {
+		t.Errorf("%d fetches, applied %d of %d", away.metrics.Fetches.Load(), away.r.applied, h.r.applied)
+	}
+}
+
+func TestFailedReadOfCompactedEntriesIsNoDiskError(t *testing.T) {
+	c, h := longCluster(t)
+	c.write(h, "saw ", 2*longState)
+	if h.r.long.reading = h.r.core.Status().Base.Index; h.r.long.reading == 0 {
+		t.Fatal("nothing is compacted")
+	}
+	h.r.Handle(LogRead{Err: errors.New("no such file or directory")})
+	if n := h.metrics.LogReadErrors.Load(); n != 0 {
+		t.Errorf("%d read errors", n)
+	}
+}
+
+// neverSeals is a store whose active segment holds the whole log.
+type neverSeals struct{ LogDriver }
+
+func (neverSeals) Sealed() raft.Index { return 0 }
+
+// Entries that cannot be released must be compacted before they fill the memory, long before a snapshot is due by size.
+func TestUnsealedLogDoesNotStopWrites(t *testing.T) {
+	c, h := longCluster(t)
+	for _, h := range c.hosts {
+		h.r.long.driver = neverSeals{h}
+	}
+	for range longState / 1000 {
+		c.write(h, "saw ", 1000)
+		c.tick(lookTicks)
+	}
+}
+
 func TestQuietNodeShortensItsLog(t *testing.T) {
 	c, h := longCluster(t)
 	c.write(h, "saw ", longState/2)
@@ -138,13 +182,30 @@ func TestWritesWaitForTheSnapshotInsteadOfAbortingIt(t *testing.T) {
 	a := NewApplier(m, raft.SnapshotMeta{}, h, h.metrics, nil)
 	a.pacer.meter, a.pacer.stepBytes = m, 500
 	a.Do(&Job{freeze: true})
-	job := &Job{}
-	for i := range raft.Index(1000) {
-		job.entries = append(job.entries, raft.Entry{EntryID: raft.EntryID{Term: 1, Index: i + 1}, Type: raft.EntryNoop})
-	}
-	if a.Do(job); a.Freezing() || m.peak > viewLimit || m.peak < viewLimit/2 {
+	if a.Do(noops(1000)); a.Freezing() || m.peak > viewLimit || m.peak < viewLimit/2 {
 		t.Errorf("the view held up to %d bytes of %d; still frozen: %t", m.peak, viewLimit, a.Freezing())
 	}
+}
+
+// A snapshot file that hangs delays one entry, not each of them.
+func TestWritesDoNotWaitForAHungSnapshot(t *testing.T) {
+	h := newCluster(t, 1, nil).host(1)
+	m := &meteredMachine{machine: machine{list: []string{strings.Repeat("v", longState)}}}
+	a, waits := NewApplier(m, raft.SnapshotMeta{}, h, h.metrics, nil), 0
+	a.pacer = pacer{meter: m, stepBytes: 500, await: func() bool { waits++; return false }}
+	a.Do(&Job{freeze: true})
+	h.badSave = true
+	if a.Do(noops(1000)); waits != 1 {
+		t.Errorf("waited %d times for the file, want 1", waits)
+	}
+}
+
+func noops(n raft.Index) *Job {
+	job := &Job{}
+	for i := range n {
+		job.entries = append(job.entries, raft.Entry{EntryID: raft.EntryID{Term: 1, Index: i + 1}, Type: raft.EntryNoop})
+	}
+	return job
 }
 
 func TestFollowerWithoutSnapshotsStopsAtTheLimit(t *testing.T) {

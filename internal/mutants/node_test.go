@@ -10,6 +10,24 @@ var nodeMutants = []mutant{
 	{"an unreadable log is not replaced", "after a failed read the leader offers a snapshot", "node/policy.go", []edit{
 		{" || r.long.unreadable > p.meta.Last.Index", ""},
 	}, []string{"node TestUnreadableLog"}},
+	{"a failed replay is retried", "a node that cannot read its own log exits", "node/longlog.go", []edit{
+		{"case from > r.handed:", "case false:"},
+	}, []string{"node TestUnreadableLog"}},
+	{"a follower releases its log without limit", "a follower that takes no snapshots cannot fill its disk", "node/longlog.go", []edit{
+		{" || !r.leads() && r.logBytes() > r.logLimit()", ""},
+	}, []string{"node TestFollowerWithoutSnapshots"}},
+	{"wrong entries from the disk are read again", "a read that returns other entries counts as failed", "node/longlog.go", []edit{
+		{"ev.Err = r.core.Loaded(", "_ = r.core.Loaded("},
+	}, []string{"node TestWrongEntriesFromDisk"}},
+	{"a read of compacted entries raises an alarm", "a read of compacted entries is ignored", "node/longlog.go", []edit{
+		{" || from <= r.core.Status().Base.Index", ""},
+	}, []string{"node TestFailedReadOfCompactedEntries"}},
+	{"unsealed entries fill the memory", "entries that cannot be released are compacted", "node/longlog.go", []edit{
+		{"return r.logIsLong() && r.core.LogBytes() > most", "return false && r.core.LogBytes() > most"},
+	}, []string{"node TestUnsealedLog"}},
+	{"each write waits for a hung snapshot", "a snapshot that hangs does not stop writes", "node/pace.go", []edit{
+		{"p.stalled = p.stalled || ", "p.stalled = "},
+	}, []string{"node TestWritesDoNotWaitForAHungSnapshot"}},
 	{"writes do not wait for the snapshot", "writers slow down before a snapshot is given up", "node/pace.go", []edit{
 		{"grew > 0 && held > limit/4", "grew > 0 && held > limit"},
 	}, []string{"node TestWritesWaitForTheSnapshot"}},

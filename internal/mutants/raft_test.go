@@ -22,6 +22,18 @@ var raftMutants = []mutant{
 	{"entries are released before they are on disk", "only entries that the disk has leave memory", "raft/released.go", []edit{
 		{"min(through, r.applied, r.w.stable)", "min(through, r.applied)"},
 	}, []string{cores}},
+	{"entries from the disk are not compared with the log", "a read that returns other entries counts as failed", "raft/released.go", []edit{
+		{" || !r.log.has(e.EntryID)", ""},
+	}, []string{"sim/search TestSmall/^failing_load"}},
+	{"a read that a compaction overtook is an error", "a read of compacted entries is ignored", "raft/released.go", []edit{
+		{" || entries[0].Index <= r.log.base.Index", ""},
+	}, []string{"sim/search TestSmall/^failing_load"}},
+	{"a follower waits for entries that were compacted", "after a failed read the leader offers a snapshot", "raft/leader.go", []edit{
+		{"	if w.next <= r.log.base.Index {\n", "	if w.next <= r.log.base.Index && w.probe {\n"},
+	}, []string{"sim/search TestSmall/^failing_load", scenarios}},
+	{"no heartbeat while entries are being read", "a slow or failed read starts no election", "raft/leader.go", []edit{
+		{"if len(out) == n && (due || ", "if len(out) == n && (due && !r.lacks(w.next, w.loaded) || "},
+	}, []string{scenarios}},
 	{"a span covers two terms", "a span has one term", "raft/released.go", []edit{
 		{" && spans[n].Last.Term == e.Term", ""},
 	}, []string{"raft TestReleasedLog"}},
