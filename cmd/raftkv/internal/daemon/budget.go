@@ -63,13 +63,13 @@ func (b budget) conversionBytes() int { return int(min(b/6, math.MaxInt)) }
 const connectionBytes = 32 << 10
 
 // clientLimits returns the limits of the pool for client memory, which borrows from the capacity that the data leaves free.
-// The gap between them holds the largest reply and the largest request, and without pressure the largest conversion.
+// The gap between them holds the largest reply; without pressure also the largest request, or the largest conversion.
 func (b budget) clientLimits(used int64, pressure bool) (soft, hard int64) {
 	soft, gap := int64(b/12)+max(b.capacity()-used, 0)/2, b/6
 	if pressure {
-		soft, gap = int64(b/32), b/8
+		soft, gap = int64(b/32), b/12
 	}
-	return soft, soft + int64(max(gap, 14<<20))
+	return soft, soft + int64(max(gap, 8<<20))
 }
 
 // pressureHeap is the live memory at which pressure begins. The rest is for the running request and for garbage.
@@ -80,6 +80,10 @@ func (b budget) pressureHeap() int64 {
 
 // pressureConnections is how many Redis connections a node under pressure accepts.
 func (b budget) pressureConnections() int { return b.share(16) / connectionBytes }
+
+// sheddingHeap is the live memory from which a node closes the connections above pressureConnections.
+// The pool does not count their stacks and queues.
+func (b budget) sheddingHeap() int64 { return (b.pressureHeap() + heapLimit(uint64(b))) / 2 }
 
 // criticalHeap is the live heap above which too little is left for the garbage collector.
 // Data above the capacity raises it, so that such a node can still write a snapshot.

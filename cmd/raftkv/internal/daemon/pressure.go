@@ -63,6 +63,11 @@ func (d *daemon) relievePressure(ctx context.Context) {
 			continue
 		}
 		d.pool.Shed()
+		if live := liveMemory(); live > d.shares.sheddingHeap() {
+			if n := d.clients.CloseNewest(d.shares.pressureConnections()); n > 0 {
+				d.log.Warn("memory is nearly exhausted; closed the newest client connections", "closed", n, "live_bytes", live, "budget", int64(d.shares))
+			}
+		}
 		if time.Since(warned) > time.Minute {
 			warned = time.Now()
 			d.log.Warn("memory pressure; client buffers and new connections are limited", "live_bytes", liveMemory(), "budget", int64(d.shares))

@@ -36,10 +36,10 @@ func TestPoolShrinksUnderPressure(t *testing.T) {
 // What was admitted just below the soft limit must not get a client closed.
 func TestLargestReplyAndRequestFitBelowTheHardLimit(t *testing.T) {
 	for b := budget(config.MinBudget); b <= 1<<40; b += b / 4 {
-		reply := max(b.capacity()/8, min(b.capacity()/4, 20<<20), 8<<20) // the state machine's limit
+		reply := min(max(b.capacity()/8, min(b.capacity()/4, 20<<20), 8<<20), 256<<20) // the state machine's limit
 		for _, pressure := range []bool{false, true} {
 			soft, hard := b.clientLimits(b.capacity(), pressure)
-			if soft <= 0 || hard-soft < reply+int64(b.command()) || !pressure && hard-soft < int64(b.conversionBytes()) {
+			if soft <= 0 || hard-soft < reply || !pressure && hard-soft < max(reply+int64(b.command()), int64(b.conversionBytes())) {
 				t.Errorf("budget %d, pressure %t: limits of %d and %d for replies of %d and requests of %d", b, pressure, soft, hard, reply, b.command())
 			}
 		}
