@@ -46,8 +46,8 @@ type Pool struct {
 	used     [kinds]atomic.Int64
 	accounts sync.Map // of the *Account that were ever charged, until they are closed
 
-	mu       sync.Mutex    // serializes evictions and reservations
-	nextScan time.Duration // for stalled clients
+	mu       sync.Mutex              // serializes evictions and reservations
+	nextScan [Requests]time.Duration // for stalled clients, by the first kind searched
 }
 
 func (p *Pool) limits() (soft, hard int64) {
@@ -79,29 +79,29 @@ func (p *Pool) Free() int64 {
 	free := func() int64 {
 		return soft - p.Used(Replies, Messages) - min(p.Used(Input, Requests, Bodies, Spare), soft/4)
 	}
-	p.Evict(Stalled, func() bool { return free() <= 0 })
+	p.Evict(Stalled, func() bool { return free() <= 0 }, Input, Replies, Messages)
 	return free()
 }
 
 // Shed closes clients until the pool is within its hard limit.
 func (p *Pool) Shed() {
 	_, hard := p.limits()
-	p.Evict(0, func() bool { return p.Used(Input, Replies, Messages) > hard })
+	p.Evict(0, func() bool { return p.Used(Input, Replies, Messages) > hard }, Input, Replies, Messages)
 }
 
-// Evict closes clients that have made no progress for at least idle, while short reports true. It starts with the
+// Evict closes clients whose memory of these kinds has not moved for idle, while short reports true. It starts with the
 // largest product of bytes and time without progress: by size alone, a client that is reading one large reply would
 // go before many that read nothing. The caller must hold no lock that closing a client takes.
-func (p *Pool) Evict(idle time.Duration, short func() bool) {
+func (p *Pool) Evict(idle time.Duration, short func() bool, of ...Kind) {
 	if !short() {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for short() && (idle == 0 || clock() >= p.nextScan) {
-		victim, kind := p.worst(idle)
+	for short() && (idle == 0 || clock() >= p.nextScan[of[0]]) {
+		victim, kind := p.worst(idle, of)
 		if victim == nil {
-			p.nextScan = clock() + rescanAfter
+			p.nextScan[of[0]] = clock() + rescanAfter
 			return
 		}
 		if victim.Close() {
@@ -110,11 +110,11 @@ func (p *Pool) Evict(idle time.Duration, short func() bool) {
 	}
 }
 
-func (p *Pool) worst(idle time.Duration) (found *Account, kind Kind) {
+func (p *Pool) worst(idle time.Duration, of []Kind) (found *Account, kind Kind) {
 	now, most := clock(), 0.0
 	for key := range p.accounts.Range {
 		a := key.(*Account)
-		for k := range Requests {
+		for _, k := range of {
 			waited := max(now-time.Duration(a.moved[k].Load()), 0)
 			if cost := float64(a.held[k].Load()) * float64(waited+time.Millisecond); cost > most && waited >= idle {
 				found, kind, most = a, k, cost
@@ -180,18 +180,23 @@ func (a *Account) swap(k Kind, bytes int) (change int) {
 }
 
 // Reserve is Set for replies that can be refused. It fails if other clients fill the pool, if the charge would
-// pass the hard limit, or if fits rejects the replies of the others.
+// leave no memory for a large request below the hard limit, or if fits rejects the replies of the others.
+// The clock of the replies stands until the next Progress.
 func (a *Account) Reserve(bytes int, fits func(others int64) bool) bool {
 	p := a.pool
-	free := p.Free()
+	free, own := p.Free(), int64(a.Held(Replies))
+	soft, hard := p.limits()
+	tooLarge := func() bool { return p.Used(Input, Replies, Messages)-own+int64(bytes) > hard-soft/2 }
+	if int64(bytes) <= hard-soft/2 {
+		p.Evict(Stalled, tooLarge, Input, Replies, Messages)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	_, hard := p.limits()
-	own := int64(a.Held(Replies))
-	if free <= -own || p.Used(Input, Replies, Messages)-own+int64(bytes) > hard || !fits(p.Used(Replies)-own) {
+	if free <= -own || tooLarge() || !fits(p.Used(Replies)-own) {
 		return false
 	}
 	a.Set(Replies, bytes)
+	a.Excuse(Replies)
 	return true
 }
 

@@ -98,7 +98,7 @@ func TestWritersNeitherFillThePoolNorAreClosed(t *testing.T) {
 }
 
 func TestConcurrentReservationsStayBelowTheHardLimit(t *testing.T) {
-	p := newTestPool(12*mib, 12*mib)
+	p := newTestPool(12*mib, 18*mib)
 	var clients sync.WaitGroup
 	for range 32 {
 		clients.Go(func() { p.Open(func(Kind) {}).Reserve(5*mib, func(int64) bool { return true }) })
@@ -149,5 +149,30 @@ func TestTotalsAreTheSumOfOpenAccounts(t *testing.T) {
 				}
 			},
 		})
+	})
+}
+
+func TestStalledUploadsYieldToAReservation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestPool(4*mib, 12*mib)
+		p.client("upload", Input, 12*mib)
+		time.Sleep(Stalled)
+		if !p.Open(nil).Reserve(mib, func(int64) bool { return true }) {
+			t.Error("the reservation failed")
+		}
+		p.expect(t, "upload")
+	})
+}
+
+func TestConversionLeavesMemoryForARequestAndIsNoStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestPool(4*mib, 12*mib)
+		a, always := p.client("converting", Replies, mib), func(int64) bool { return true }
+		if a.Reserve(12*mib, always) || !a.Reserve(10*mib, always) {
+			t.Error("reservations must end below the hard limit")
+		}
+		time.Sleep(Stalled)
+		p.Free()
+		p.expect(t)
 	})
 }

@@ -142,7 +142,10 @@ func New(ln net.Listener, cfg Config) *Server {
 		if t, ok := c.(*tls.Conn); ok {
 			c = t.NetConn() // closing it does not wait for the client
 		}
-		return context.WithValue(ctx, connKey{}, c)
+		return context.WithValue(ctx, evictKey{}, func() {
+			cfg.Log.Warn("unread HTTP responses exceed the memory budget; connection closed", "remote", c.RemoteAddr().String())
+			c.Close()
+		})
 	}
 	s.http.ConnState = func(c net.Conn, state http.ConnState) {
 		switch state {

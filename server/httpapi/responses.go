@@ -3,7 +3,6 @@ package httpapi
 import (
 	"context"
 	"math"
-	"net"
 	"net/http"
 	"time"
 
@@ -29,13 +28,13 @@ func (s *Server) UnsentBytes() int64 {
 	return 0
 }
 
-// connKey is the context key of a request's net.Conn.
-type connKey struct{}
+// evictKey is the context key of a function that closes the request's connection.
+type evictKey struct{}
 
 // evict closes the connection of a response that holds memory which others need.
 func (x *exchange) evict(memory.Kind) {
-	if c, ok := x.r.Context().Value(connKey{}).(net.Conn); ok {
-		c.Close()
+	if evict, ok := x.r.Context().Value(evictKey{}).(func()); ok {
+		evict()
 	}
 }
 
@@ -49,8 +48,8 @@ func (w meteredWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 func (w meteredWriter) Write(b []byte) (written int, err error) {
 	for {
+		w.account.Progress(memory.Replies) // the conversion is over, or the last chunk was sent
 		n, err := w.ResponseWriter.Write(b[written:min(written+watchChunk, len(b))])
-		w.account.Progress(memory.Replies)
 		if written += n; err != nil || written == len(b) {
 			return written, err
 		}
@@ -64,14 +63,14 @@ func stringBytes(length int64) int64 { return jsonCopies * min(length, valuePiec
 func (x *exchange) reserveJSON(result []byte) *failure {
 	elements := int64(statemachine.CountResults(result))
 	need := stringBytes(int64(len(result)))
-	if elements > stringElements+1 {
+	if outer, _, _ := statemachine.CutArray(result); elements > stringElements+1 || elements > stringElements && outer > 1 {
 		need = jsonCopies*(int64(len(result))+max(escapeBytes(result)-headerEscapes*elements, 0)) + jsonElementBytes*elements
-		if need >= memory.Unit && need > x.ResponseBytes { // one string is always served, also in a list
+		if need >= memory.Unit && need > x.ResponseBytes && elements > stringElements+1 { // one element is always served
 			return refuse(http.StatusRequestEntityTooLarge, "too_large",
 				"the response needs %d bytes of memory, and the memory budget allows %d; read it over the Redis protocol", need, x.ResponseBytes)
 		}
 	}
-	if need < memory.Unit || x.rawString && elements <= stringElements {
+	if need = min(need, x.ResponseBytes); need < memory.Unit || x.rawString && elements <= stringElements {
 		return nil
 	}
 	if !x.account.Reserve(int(min(int64(len(result))+need, math.MaxInt)), func(others int64) bool { return x.fits(others, need) }) {
@@ -89,7 +88,7 @@ func (x *exchange) awaitJSON(ctx context.Context, valueBytes int64) bool {
 		if x.account.Reserve(int(need), func(others int64) bool { return others <= free && x.fits(others, need) }) {
 			break
 		}
-		x.Pool.Evict(memory.Stalled, func() bool { return x.Pool.Used(memory.Replies) > free })
+		x.Pool.Evict(memory.Stalled, func() bool { return x.Pool.Used(memory.Replies) > free }, memory.Replies)
 		select {
 		case <-ctx.Done():
 			return false

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/server/feed"
+	"github.com/raftkv/raftkv/statemachine"
 )
 
 func TestResponsesShareABudget(t *testing.T) {
@@ -86,7 +87,9 @@ func TestWatchersLeaveHalfOfThePoolToReads(t *testing.T) {
 		watch := func(patience time.Duration) bool {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
-			return (&exchange{api: a, account: a.Pool.Open(func(memory.Kind) { closed++ })}).awaitJSON(ctx, 1<<20)
+			x := &exchange{api: a, account: a.Pool.Open(func(memory.Kind) { closed++ })}
+			defer x.account.Progress(memory.Replies) // it begins to write
+			return x.awaitJSON(ctx, 1<<20)
 		}
 		for watch(time.Second) {
 			admitted++
@@ -134,4 +137,16 @@ func TestResponseThatIsReadOutlivesAStalledOne(t *testing.T) {
 		io.WriteString(meteredWriter{httptest.NewRecorder(), reader}, "v")
 		pool.Shed()
 	})
+}
+
+func TestOnlyStringsAreChargedInPieces(t *testing.T) {
+	m, value := newMemory(feed.Config{}), []byte(strings.Repeat("v", 1<<20))
+	m.apply(statemachine.Command{Op: statemachine.OpLevel, Num: int64(m.machine.MaxLevel())})
+	m.apply(statemachine.Command{Op: statemachine.OpPush, Args: [][]byte{[]byte("list"), value}})
+	s := newServer(t, API{Backend: m, Feed: m.hub, Pool: poolOf(1<<20, 3<<20)})
+	ask(t, s, "PUT /v1/kv/string\n\n"+string(value))
+	play(t, s, []step{{"GET /v1/kv/list", 429, `{"code":"busy"*`, nil}, {"GET /v1/kv/string\nAccept: application/json", 200, "{*", nil}})
+	if items, last := listed(t, s, "?prefix=string"); len(items) != 1 {
+		t.Errorf("listed %d strings: %+v", len(items), last)
+	}
 }

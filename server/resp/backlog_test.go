@@ -83,7 +83,7 @@ func TestWorkerThatBlocksAfterALargeRequestIsNotStalled(t *testing.T) {
 	for !strings.Contains(producer.say("info clients"), "blocked_clients:1") {
 		runtime.Gosched()
 	}
-	pool.Evict(time.Nanosecond, func() bool { return true })
+	pool.Evict(time.Nanosecond, func() bool { return true }, memory.Input)
 	producer.expect(":1", "rpush jobs next")
 	if got := worker.hear(); !strings.Contains(got, "next") {
 		t.Errorf("the worker got %q", got)

@@ -41,11 +41,11 @@ func (s *Server) Shed() {
 	c, p := &s.cfg, s.cfg.Pool
 	yield := func(k memory.Kind) bool { return c.MustYield != nil && p.Used(k) > 0 && c.MustYield(p.Used(k)) }
 	p.Shed()
-	p.Evict(turnLasts, func() bool { return yield(memory.Input) })
+	p.Evict(turnLasts, func() bool { return yield(memory.Input) }, memory.Input)
+	p.Evict(0, func() bool { return c.ReplyBytes != nil && s.UnsentBytes() > c.ReplyBytes() }, memory.Replies)
 	p.Evict(0, func() bool {
-		return c.ReplyBytes != nil && s.UnsentBytes() > c.ReplyBytes() ||
-			c.MessageBytes > 0 && p.Used(memory.Messages) > int64(c.MessageBytes) || yield(memory.Messages)
-	})
+		return c.MessageBytes > 0 && p.Used(memory.Messages) > int64(c.MessageBytes) || yield(memory.Messages)
+	}, memory.Messages)
 }
 
 // CloseNewest closes all connections but the oldest keep, and returns how many it closed.

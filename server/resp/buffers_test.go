@@ -120,3 +120,31 @@ func TestClientThatReadsALargeReplyOutlivesAStalledOne(t *testing.T) {
 		}
 	})
 }
+
+func TestLimitOnMessagesSparesAnUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Config{MessageBytes: 1 << 20}, nil, nil)
+		upload, subscriber := sender(s, 1<<20), sender(s, 0)
+		upload.awaitBuffers()
+		time.Sleep(time.Second)
+		if subscriber.push(0, &message{b: make([]byte, 2<<20)}); upload.ctx.Err() != nil || subscriber.ctx.Err() == nil {
+			t.Errorf("the upload: %v; the subscriber: %v", upload.ctx.Err(), subscriber.ctx.Err())
+		}
+	})
+}
+
+// Linux wakes a blocked writer only when much of the send buffer is free, which takes a slow reader long.
+func TestSlowReaderIsNotStalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Config{Pool: &memory.Pool{Limits: func() (int64, int64) { return 1 << 20, 8 << 20 }}}, nil, nil)
+		c := sender(s, 0)
+		c.try = func([]byte) int { return 1 }
+		c.ring.add([]slot{{done: true, bytes: 2 << 20}})
+		go c.sendBytes(make([]byte, 100))
+		time.Sleep(2 * memory.Stalled)
+		if s.cfg.Pool.Free(); c.ctx.Err() != nil {
+			t.Error("the reader was closed")
+		}
+		c.kill()
+	})
+}

@@ -203,19 +203,29 @@ func (c *conn) countWrite(n int) {
 	}
 }
 
+// probeEvery is how often a blocked writer looks for progress, so that a slow reader does not count as stalled.
+const probeEvery = time.Second
+
 // sendBytes writes b. It gives up when the client takes no byte for WriteTimeout.
 //
 // A subscriber has no timeout. While it works through a full receive buffer, TCP may show no progress for
 // minutes; and the pool bounds its memory.
 func (c *conn) sendBytes(b []byte) bool {
-	b = b[c.trySend(b):] // the usual case needs no deadline
-	for len(b) > 0 {
+	if b = b[c.trySend(b):]; len(b) == 0 {
+		return true // the usual case needs no deadline
+	}
+	for moved := time.Now(); len(b) > 0; {
 		patience := time.Duration(c.srv.patient.Load())
-		if c.shared.subscriber() || c.shared.monitor.Load() {
-			c.nc.SetWriteDeadline(time.Time{})
-		} else {
-			c.nc.SetWriteDeadline(time.Now().Add(patience))
+		var deadline time.Time
+		if !c.shared.subscriber() && !c.shared.monitor.Load() {
+			deadline = moved.Add(patience)
 		}
+		probe := time.Now().Add(probeEvery)
+		probing := c.try != nil && (deadline.IsZero() || probe.Before(deadline)) // a timeout would end a TLS session
+		if probing {
+			deadline = probe
+		}
+		c.nc.SetWriteDeadline(deadline)
 		n, err := c.nc.Write(b[:min(len(b), writeChunk)])
 		c.countWrite(n)
 		timedOut := errors.Is(err, os.ErrDeadlineExceeded)
@@ -223,7 +233,10 @@ func (c *conn) sendBytes(b []byte) bool {
 			n = c.trySend(b) // Linux wakes a writer only when a large part of the send buffer is free
 		}
 		b = b[n:]
-		if err == nil || timedOut && n > 0 {
+		if n > 0 {
+			moved = time.Now()
+		}
+		if err == nil || timedOut && (n > 0 || probing) {
 			continue
 		}
 		if timedOut {
