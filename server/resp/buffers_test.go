@@ -140,9 +140,10 @@ func TestSlowReaderIsNotStalled(t *testing.T) {
 		c := sender(s, 0)
 		c.try = func([]byte) int { return 1 }
 		c.ring.add([]slot{{done: true, bytes: 2 << 20}})
-		go c.sendBytes(make([]byte, 100))
-		time.Sleep(2 * memory.Stalled)
-		if s.cfg.Pool.Free(); c.ctx.Err() != nil {
+		go c.sendBytes(make([]byte, 10_000))
+		time.Sleep(2*memory.Stalled + mostProbe/2)
+		s.cfg.Pool.Evict(10*leastProbe, func() bool { return true }, memory.Replies)
+		if c.ctx.Err() != nil {
 			t.Error("the reader was closed")
 		}
 		c.kill()

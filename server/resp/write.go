@@ -203,8 +203,8 @@ func (c *conn) countWrite(n int) {
 	}
 }
 
-// probeEvery is how often a blocked writer looks for progress, so that a slow reader does not count as stalled.
-const probeEvery = time.Second
+// A blocked writer looks for progress, so that a slow reader does not count as stalled. It backs off while there is none.
+const leastProbe, mostProbe = 10 * time.Millisecond, time.Second
 
 // sendBytes writes b. It gives up when the client takes no byte for WriteTimeout.
 //
@@ -220,7 +220,7 @@ func (c *conn) sendBytes(b []byte) bool {
 		if !c.shared.subscriber() && !c.shared.monitor.Load() {
 			deadline = moved.Add(patience)
 		}
-		probe := time.Now().Add(probeEvery)
+		probe := time.Now().Add(min(max(time.Since(moved), leastProbe), mostProbe))
 		probing := c.try != nil && (deadline.IsZero() || probe.Before(deadline)) // a timeout would end a TLS session
 		if probing {
 			deadline = probe
