@@ -63,6 +63,24 @@ func TestLongLogSpacesSnapshotsByTheState(t *testing.T) {
 	}
 }
 
+// The time of a restart depends on the number of entries more than on their size.
+func TestManyEntriesShortenALongLog(t *testing.T) {
+	const data = 200 << 20
+	_, h := longCluster(t)
+	r := h.r
+	r.cfg.SnapshotBytes, r.cfg.SnapshotEntries, r.cfg.Raft.MaxRetainedBytes = ampleLog, 1_000_000, 1<<30
+	for _, tc := range []struct{ entries, size, want int }{
+		{400_000, 330, 2 * data},
+		{600_000, 330, data},
+		{600_000, 100, ampleLog},
+	} {
+		r.snap.dataBytes, r.snap.since, r.snap.sinceBytes = data, tc.entries, tc.entries*tc.size
+		if got := r.snapshotBytes(); got != tc.want {
+			t.Errorf("after %d entries of %d bytes a snapshot is due at %d bytes, want %d", tc.entries, tc.size, got, tc.want)
+		}
+	}
+}
+
 func TestLogStaysForAnAbsentFollowerWhileThatIsCheaper(t *testing.T) {
 	for _, tc := range []struct {
 		missed  int

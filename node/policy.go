@@ -127,7 +127,8 @@ func (r *Replica) snapshotDue(s raft.Status, fetching bool) bool {
 }
 
 // snapshotBytes is how much log makes a snapshot due. For a large state it is twice its size, so that snapshots add
-// only half to the bytes written. Many small entries make a restart slow, so for those it is half the state's size.
+// only half to the bytes written. Many entries make a restart slow, so for those it is half the state's size,
+// or with a long log of larger entries its size.
 // The upper bound is half of what memory may retain, or for a long log the size of the state if that is more.
 func (r *Replica) snapshotBytes() int {
 	size, least := r.snap.bytes, r.leastSnapshotBytes()
@@ -136,13 +137,14 @@ func (r *Replica) snapshotBytes() int {
 	}
 	spaced, most := 2*size, uint64(r.cfg.Raft.MaxRetainedBytes/2)
 	n := r.cfg.SnapshotEntries
-	small := n > 0 && r.snap.since > n/2
+	if n > 0 && r.snap.since > n/2 {
+		spaced = size / 2
+		if r.logIsLong() && r.snap.sinceBytes/r.snap.since >= 2*(least/n) {
+			spaced = size
+		}
+	}
 	if r.logIsLong() {
 		most = min(max(most, size), math.MaxInt/8)
-		small = small && r.snap.sinceBytes/r.snap.since < 2*(least/n)
-	}
-	if small {
-		spaced = size / 2
 	}
 	return max(least, int(min(spaced, most)))
 }
