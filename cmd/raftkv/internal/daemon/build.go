@@ -156,7 +156,7 @@ func RunOn(ctx context.Context, network transport.Network, version string, cfg c
 	var pages largePages
 	endStart := startCollector(d.heapToRead(), &pages, d.usableMemory)
 	err = d.openNode()
-	endStart()
+	endStart(d.heapToReplay())
 	if err != nil {
 		return err
 	}

@@ -91,24 +91,25 @@ func ownsCollector() bool { return os.Getenv("GOGC") == "" && os.Getenv("GOMEMLI
 // startCollector prepares the heap for a state of about so many bytes that is about to be
 // read. Nearly all of it stays, so that collecting meanwhile would look again and again at
 // the same: there is none until the state has its room beside it.
+// The log is applied after end, which takes the bytes to leave for that.
 //
 // memory returns what the process may use: the collector runs before that is full, now and later.
-func startCollector(bytes int, pages *largePages, memory func() uint64) (end func()) {
+func startCollector(bytes int, pages *largePages, memory func() uint64) (end func(replay int)) {
 	if !ownsCollector() {
-		return func() {}
+		return func(int) {}
 	}
 	debug.SetMemoryLimit(heapLimit(memory()))
 	debug.SetGCPercent(-1)
 	pages.grow(max(bytes+gcRoom, gcFirst), memory())
-	return func() {
+	return func(replay int) {
 		heap := []metrics.Sample{{Name: gcTotalMetric}, {Name: gcReleasedMetric}, {Name: gcObjectsMetric}}
 		metrics.Read(heap)
 		used, objects := heap[0].Value.Uint64()-heap[1].Value.Uint64(), heap[2].Value.Uint64()
-		if objects < gcRoom {
+		if objects+uint64(replay) < gcRoom {
 			debug.SetGCPercent(gcPercent(objects))
 			return
 		}
-		debug.SetMemoryLimit(min(int64(used+objects*uint64(gcPercent(objects))/100), heapLimit(memory())))
+		debug.SetMemoryLimit(min(int64(used+uint64(replay)+objects*uint64(gcPercent(objects))/100), heapLimit(memory())))
 	}
 }
 

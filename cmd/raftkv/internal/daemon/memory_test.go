@@ -162,7 +162,7 @@ func TestMemoryIsNotFilledWithGarbage(t *testing.T) {
 	for i := range state {
 		state[i] = make([]byte, 1<<20)
 	}
-	end()
+	end(0)
 	runtime.KeepAlive(state)
 	if limit := debug.SetMemoryLimit(-1); limit > heapLimit(memory) {
 		t.Errorf("the limit after the start is %d bytes, with %d of memory", limit, memory)
@@ -179,6 +179,21 @@ func TestHeapLimit(t *testing.T) {
 	} {
 		if got := heapLimit(tc.memory); got != tc.want {
 			t.Errorf("%d bytes of memory: %d, want %d", tc.memory, got, tc.want)
+		}
+	}
+}
+
+func TestReplayGetsHeapOfItsOwn(t *testing.T) {
+	if !ownsCollector() {
+		testenv.Unavailable(t, "GOGC or GOMEMLIMIT is set")
+	}
+	restoreCollector(t)
+	const replay = 4 * gcRoom
+	for _, memory := range []uint64{64 << 30, replay} {
+		startCollector(0, &largePages{off: true}, func() uint64 { return memory })(replay)
+		limit, percent := debug.SetMemoryLimit(-1), debug.SetGCPercent(100)
+		if percent >= 0 || limit < min(replay, heapLimit(memory)) || limit > min(16*replay, heapLimit(memory)) {
+			t.Errorf("with %d bytes of memory: a limit of %d bytes and GOGC=%d", memory, limit, percent)
 		}
 	}
 }
@@ -209,7 +224,7 @@ func TestNothingIsCollectedDuringAStart(t *testing.T) {
 	if n := cycles() - before; n > 0 {
 		t.Errorf("%d collections while the state was read", n)
 	}
-	end()
+	end(0)
 	if limit := debug.SetMemoryLimit(-1); limit < gcRoom || limit > 16*gcRoom {
 		t.Errorf("the limit is %d bytes", limit)
 	}

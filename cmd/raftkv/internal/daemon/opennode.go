@@ -27,9 +27,12 @@ import (
 
 // heapToRead is about what log and snapshot will take in memory: somewhat more than on the disk.
 func (d *daemon) heapToRead() int {
-	n := d.bytesIn(SnapshotDir) + min(d.bytesIn(LogDir), longLogMemory/2) // the rest of the log is streamed
-	return int(n + n/2)
+	n := d.bytesIn(SnapshotDir)
+	return int(n+n/2) + d.heapToReplay()
 }
+
+// heapToReplay is about what applying the log allocates, up to a bound: each entry is read back, and its value is copied.
+func (d *daemon) heapToReplay() int { return int(2 * min(d.bytesIn(LogDir), 256<<20)) }
 
 // openNode reads what the disk holds and makes the node of it.
 func (d *daemon) openNode() error {
