@@ -190,7 +190,7 @@ func TestReplayGetsHeapOfItsOwn(t *testing.T) {
 	restoreCollector(t)
 	const replay = 4 * gcRoom
 	for _, memory := range []uint64{64 << 30, replay} {
-		startCollector(0, &largePages{off: true}, func() uint64 { return memory })(replay)
+		startCollector(0, &largePages{}, func() uint64 { return memory })(replay)
 		limit, percent := debug.SetMemoryLimit(-1), debug.SetGCPercent(100)
 		if percent >= 0 || limit < min(replay, heapLimit(memory)) || limit > min(16*replay, heapLimit(memory)) {
 			t.Errorf("with %d bytes of memory: a limit of %d bytes and GOGC=%d", memory, limit, percent)
