@@ -29,6 +29,11 @@ var (
 
 // inCgroups returns an Options.Wrap that runs each node in a memory cgroup of its own, below that of the test.
 func inCgroups(t *testing.T, nodes, bytes int) func(int, []string) []string {
+	wrap, _ := inResizableCgroups(t, nodes, bytes)
+	return wrap
+}
+
+func inResizableCgroups(t *testing.T, nodes, bytes int) (wrap func(int, []string) []string, resize func(bytes int)) {
 	own, _ := os.ReadFile("/proc/self/cgroup")
 	var parent, limit, swap string
 	if m := regexp.MustCompile(`(?m)^\d+:memory:(.*)$`).FindSubmatch(own); m != nil {
@@ -52,8 +57,15 @@ func inCgroups(t *testing.T, nodes, bytes int) func(int, []string) []string {
 		groups = append(groups, group)
 		logPeak(t, group, bytes)
 	}
-	return func(node int, argv []string) []string {
+	wrap = func(node int, argv []string) []string {
 		return append([]string{"sh", "-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, groups[node-1]}, argv...)
+	}
+	return wrap, func(bytes int) {
+		for _, group := range groups {
+			if err := os.WriteFile(group+"/"+limit, fmt.Append(nil, bytes), 0); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
 }
 
@@ -314,6 +326,29 @@ func TestDataFillsItsShareOfTheBudget(t *testing.T) {
 	startOne(t, c, n)
 	if got := do(t, n, "DBSIZE"); got != keys || c.Deaths() != nil {
 		t.Errorf("%s keys after the restart, want %s; %v", got, keys, c.Deaths())
+	}
+}
+
+// Kubernetes and systemd can raise the limit of a running node. Data above the old limit must not count as pressure.
+func TestNodeUsesARaisedCgroupLimit(t *testing.T) {
+	testenv.FullOnly(t)
+	parallel(t)
+	wrap, resize := inResizableCgroups(t, 1, 128<<20)
+	c := start(t, selftest.Options{Voters: 1, Wrap: wrap})
+	n := leader(t, c)
+	resize(1 << 30)
+	until(t, "a higher limit", func() (bool, error) { return gauge(t, n, "raftkv_data_limit_bytes") > 512<<20, nil })
+	for i := range 150 {
+		do(t, n, "SET", fmt.Sprint(i), strings.Repeat("x", 1<<20))
+	}
+	until(t, "a collection", func() (bool, error) {
+		_, _, err := n.Get(t.Context(), "/debug/pprof/heap?gc=1")
+		return err == nil, err
+	})
+	for range 300 { // under pressure a node of 128 MiB accepts 256
+		if _, _, err := connTo(t, n).Do(time.Minute, "GET", "missing"); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

@@ -27,7 +27,14 @@ func budgetOf(c config.Memory, system uint64) budget {
 }
 
 // budget returns the current budget. It follows a cgroup limit that changes at run time.
-func (d *daemon) budget() budget { return budgetOf(d.cfg.Memory, processMemory()) }
+func (d *daemon) budget() budget {
+	b := budgetOf(d.cfg.Memory, processMemory())
+	d.budgetBytes.Store(int64(b))
+	return b
+}
+
+// lastBudget is budget without reading files. The collector's tuning and the data limit keep it recent.
+func (d *daemon) lastBudget() budget { return budget(d.budgetBytes.Load()) }
 
 // usableMemory is the bound for the garbage collector, which must also respect a cgroup below memory.budget.
 func (d *daemon) usableMemory() uint64 { return min(uint64(d.budget()), processMemory()) }

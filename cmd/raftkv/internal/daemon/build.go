@@ -42,8 +42,10 @@ type daemon struct {
 	cfg      config.Config
 	shares   budget // at the start: it sizes log, feed and buffers
 	pressure heapPressure
-	pool     memory.Pool // of clients
-	log      *slog.Logger
+
+	budgetBytes atomic.Int64 // see lastBudget
+	pool        memory.Pool  // of clients
+	log         *slog.Logger
 	// flush waits a moment for the log to be written: before os.Exit.
 	flush func()
 	// control is how whoever runs the process changes the node meanwhile.
@@ -107,8 +109,11 @@ func RunOn(ctx context.Context, network transport.Network, version string, cfg c
 	cfg = shares.fitAndWarn(cfg, log)
 	log.Info("memory budget", "bytes", int64(shares), "for_data", shares.capacity(), "lowered", strings.Join(configured.Differences(cfg), " "))
 	d := &daemon{shares: shares, version: version, cfg: cfg, log: log, flush: flush, control: control, failed: make(chan error, 1), stopping: make(chan struct{})}
-	d.pressure = heapPressure{budget: shares, live: liveMemory}
-	d.pool.Limits = func() (soft, hard int64) { return shares.clientLimits(d.limit.memory().Used, d.pressure.high()) }
+	d.budgetBytes.Store(int64(shares))
+	d.pressure = heapPressure{budget: d.lastBudget, live: liveMemory}
+	d.pool.Limits = func() (soft, hard int64) {
+		return d.lastBudget().clientLimits(d.limit.memory().Used, d.pressure.high())
+	}
 	d.network = network
 	d.committed.Store(&raft.Configuration{})
 	d.limit, d.joiner = newDataLimit(d), newJoiner(d)

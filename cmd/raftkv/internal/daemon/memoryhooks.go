@@ -40,7 +40,7 @@ func (h *memoryHooks) Applied() {
 	if m := h.publish(); h.machine.SharedViewBytes() > int64(h.d.cfg.Snapshot.OverlayBytes) {
 		live := []metrics.Sample{{Name: gcLiveMetric}}
 		metrics.Read(live)
-		if int64(live[0].Value.Uint64()) > h.d.shares.criticalHeap(m.Used) {
+		if int64(live[0].Value.Uint64()) > h.d.lastBudget().criticalHeap(m.Used) {
 			h.machine.AbandonView()
 		}
 	}
@@ -84,7 +84,7 @@ func (h *memoryHooks) pollCollector() {
 // is soft: once the collector takes half of the CPU, Go lets the heap grow until the kernel kills the process.
 func (h *memoryHooks) awaitCollector() {
 	h.checked = time.Now()
-	if heap := h.d.shares.readHeap(); heap.overdue(h.allocated) {
+	if heap := h.d.lastBudget().readHeap(); heap.overdue(h.allocated) {
 		debug.FreeOSMemory()
 		h.allocated = heap.allocated
 	}

@@ -10,7 +10,7 @@ import (
 // heapPressure detects that the live heap is close to the budget. Counters miss much of what clients cost, such as
 // stacks and copies on the way to peers, so their pool shrinks then. Any goroutine may use it.
 type heapPressure struct {
-	budget budget
+	budget func() budget
 	live   func() int64 // liveMemory
 
 	mu      sync.Mutex
@@ -38,7 +38,7 @@ func (p *heapPressure) high() bool {
 	defer p.mu.Unlock()
 	now := time.Now()
 	if now.Sub(p.checked) >= pressureCheckEvery {
-		if p.checked = now; p.live() > p.budget.pressureHeap() {
+		if p.checked = now; p.live() > p.budget().pressureHeap() {
 			p.until = now.Add(pressureLasts)
 		}
 	}
@@ -47,7 +47,7 @@ func (p *heapPressure) high() bool {
 
 // mayConnect reports whether there is memory for a connection in addition to the open ones.
 func (p *heapPressure) mayConnect(open int) bool {
-	return open < p.budget.pressureConnections() || !p.high()
+	return open < p.budget().pressureConnections() || !p.high()
 }
 
 // relievePressure frees what stalled clients took before the pressure began, until ctx ends.
@@ -63,14 +63,15 @@ func (d *daemon) relievePressure(ctx context.Context) {
 			continue
 		}
 		d.pool.Shed()
-		if live := liveMemory(); live > d.shares.sheddingHeap() {
-			if n := d.clients.CloseNewest(d.shares.pressureConnections()); n > 0 {
-				d.log.Warn("memory is nearly exhausted; closed the newest client connections", "closed", n, "live_bytes", live, "budget", int64(d.shares))
+		b := d.lastBudget()
+		if live := liveMemory(); live > b.sheddingHeap() {
+			if n := d.clients.CloseNewest(b.pressureConnections()); n > 0 {
+				d.log.Warn("memory is nearly exhausted; closed the newest client connections", "closed", n, "live_bytes", live, "budget", int64(b))
 			}
 		}
 		if time.Since(warned) > time.Minute {
 			warned = time.Now()
-			d.log.Warn("memory pressure; client buffers and new connections are limited", "live_bytes", liveMemory(), "budget", int64(d.shares))
+			d.log.Warn("memory pressure; client buffers and new connections are limited", "live_bytes", liveMemory(), "budget", int64(b))
 		}
 	}
 }

@@ -12,7 +12,7 @@ func TestPoolShrinksUnderPressure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const b = budget(512 << 20)
 		live := b.pressureHeap()
-		p := heapPressure{budget: b, live: func() int64 { return live }}
+		p := heapPressure{budget: func() budget { return b }, live: func() int64 { return live }}
 		expect := func(after time.Duration, shrunk bool) {
 			t.Helper()
 			time.Sleep(after)

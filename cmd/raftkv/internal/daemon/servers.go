@@ -18,7 +18,8 @@ func (d *daemon) clientConfig() resp.Config {
 	return resp.Config{
 		Memory: d.limit.memory, RequestBytes: d.shares.requestBytes(), ScriptBytes: d.shares.scriptBytes(),
 		Frequency: d.limit.frequency, CursorBytes: max(d.shares.share(64), 4<<20),
-		CallBytes: d.shares.conversionBytes(), MakeRoom: d.shares.makeRoom, Pool: &d.pool, MayConnect: d.pressure.mayConnect,
+		CallBytes: d.shares.conversionBytes(), Pool: &d.pool, MayConnect: d.pressure.mayConnect,
+		MakeRoom:  func(bytes int64) bool { return d.lastBudget().makeRoom(bytes) },
 		Databases: c.Redis.Databases, Clients: c.Redis.Clients, Pipeline: c.Redis.Pipeline, OutputBytes: int(c.Redis.OutputBytes),
 		KeyBytes: int(c.Limits.KeyBytes), ValueBytes: int(c.Limits.ValueBytes), CommandBytes: int(c.Limits.CommandBytes),
 		WriteTimeout: c.Redis.WriteTimeout, Access: d.access, Moved: c.Redis.Follower == "moved", Encrypted: d.clientTLS != nil, Stop: func() { d.fail(nil) }, Feed: d.feed, Events: c.Redis.NotifyKeyspaceEvents, Version: d.version, Log: d.log, LogLevel: d.control.level,
