@@ -1,10 +1,12 @@
 package daemon
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -228,6 +230,21 @@ func TestHeapGrowsByWhatItMayUse(t *testing.T) {
 	}
 	if p.grow(size, enough); len(p.parts) != 1 {
 		t.Errorf("took %v of %d bytes", p.parts, enough)
+	}
+}
+
+func TestLongLogLeavesTheSnapshotItsHugePages(t *testing.T) {
+	growth(t)
+	d := &daemon{}
+	d.cfg.Node.DataDir, d.cfg.Memory.Budget = t.TempDir(), leastHugeMemory
+	for _, folder := range []string{SnapshotDir, LogDir} {
+		file := filepath.Join(d.cfg.Node.DataDir, folder, "sparse")
+		if err := errors.Join(os.Mkdir(filepath.Dir(file), 0o700), os.WriteFile(file, nil, 0o600), os.Truncate(file, 400<<20)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := d.heapToRead(); n <= 600<<20 || n+gcRoom > leastHugeMemory/2 {
+		t.Errorf("%d bytes of heap", n)
 	}
 }
 

@@ -27,8 +27,9 @@ import (
 
 // heapToRead is about what log and snapshot will take in memory: somewhat more than on the disk.
 func (d *daemon) heapToRead() int {
-	n := d.bytesIn(SnapshotDir)
-	return int(n+n/2) + d.heapToReplay()
+	n := d.bytesIn(SnapshotDir) * 3 / 2
+	// Above half of the memory the heap gets no huge pages at all.
+	return int(n + min(int64(d.heapToReplay()), max(int64(d.usableMemory()/2)-gcRoom-n, 0)))
 }
 
 // heapToReplay is about what applying the log allocates, up to a bound: each entry is read back, and its value is copied.
