@@ -80,8 +80,8 @@ func (c *conn) push(from uint64, m *message) {
 		notify(r.wake)
 	}
 	if flooded {
-		r.release()
 		c.closeSlow("redis.output_bytes")
+		r.release()
 	}
 	if grew {
 		c.srv.Shed()

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"crypto/tls"
 	"math"
 	"net"
 	"runtime"
@@ -11,6 +12,7 @@ import (
 	"weak"
 
 	"github.com/raftkv/raftkv/internal/memory"
+	"github.com/raftkv/raftkv/internal/testcert"
 	"github.com/raftkv/raftkv/node"
 )
 
@@ -148,4 +150,50 @@ func TestSlowReaderIsNotStalled(t *testing.T) {
 		}
 		c.kill()
 	})
+}
+
+// The applier evicts clients, so closing one must not wait until it takes TLS's closing alert.
+func TestClosingATLSClientDoesNotWait(t *testing.T) {
+	files := testcert.New(t, "ca").Issue(t, t.TempDir(), "n1", 1)
+	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		ours, theirs := net.Pipe()
+		defer theirs.Close()
+		server := tls.Server(ours, &tls.Config{Certificates: []tls.Certificate{pair}, SessionTicketsDisabled: true})
+		go tls.Client(theirs, &tls.Config{InsecureSkipVerify: true}).Handshake()
+		if err := server.Handshake(); err != nil {
+			t.Fatal(err)
+		}
+		before := time.Now()
+		if newConn(New(Config{}, nil, nil), server, 1).evict(memory.Replies); !time.Now().Equal(before) {
+			t.Error("it waited for the client")
+		}
+	})
+}
+
+// Without its results, the writer would report an error for a write that was applied.
+func TestFloodedSubscriberIsClosedBeforeItsResultsAreDropped(t *testing.T) {
+	var c *conn
+	ours, _ := net.Pipe()
+	c = newConn(New(Config{OutputBytes: 1 << 20}, nil, nil), closeHook{ours, func() {
+		if c.ring.released {
+			t.Error("the results were dropped while the connection was open")
+		}
+	}}, 1)
+	if c.push(0, &message{b: make([]byte, 2<<20)}); c.ctx.Err() == nil || !c.ring.released {
+		t.Error("the subscriber was not closed")
+	}
+}
+
+type closeHook struct {
+	net.Conn
+	hook func()
+}
+
+func (c closeHook) Close() error {
+	c.hook()
+	return c.Conn.Close()
 }

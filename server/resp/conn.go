@@ -131,6 +131,9 @@ func (c *conn) stop() {
 // kill ends the connection at once.
 func (c *conn) kill() {
 	c.cancel()
+	if t, ok := c.nc.(*tls.Conn); ok {
+		t.NetConn().Close() // else Close waits up to 5 s for the client to take the closing alert
+	}
 	c.nc.Close()
 }
 

@@ -61,9 +61,7 @@ func sendMaxClients(nc net.Conn) {
 
 // closeOverflow closes a connection from the accept loop, which must not wait for a TLS handshake.
 func (c *conn) closeOverflow() {
-	if t, ok := c.nc.(*tls.Conn); ok {
-		t.NetConn().Close()
-	} else {
+	if _, secure := c.nc.(*tls.Conn); !secure {
 		sendMaxClients(c.nc)
 	}
 	c.kill()
