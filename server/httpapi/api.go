@@ -142,7 +142,7 @@ type exchange struct {
 func (a *api) serveV1(w http.ResponseWriter, r *http.Request) {
 	x := &exchange{api: a, r: r, free: func() {}}
 	x.account = a.Pool.Open(x.evict)
-	x.w = meteredWriter{w, x.account}
+	x.w = meteredWriter{w, x.account, a.WriteTimeout}
 	defer func() { x.free() }()
 	defer x.account.Close()
 	if f := x.enter(); f != nil {

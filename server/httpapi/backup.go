@@ -59,16 +59,8 @@ func (x *exchange) backup() *failure {
 	if x.r.Method == http.MethodHead {
 		return nil
 	}
-	if err := b.Write(patient{x}); err != nil {
+	if err := b.Write(x.w); err != nil {
 		panic(http.ErrAbortHandler) // the client must not take what it has for whole
 	}
 	return nil
-}
-
-// patient gives the client WriteTimeout for each piece of an answer.
-type patient struct{ x *exchange }
-
-func (p patient) Write(b []byte) (int, error) {
-	_ = http.NewResponseController(p.x.w).SetWriteDeadline(time.Now().Add(p.x.WriteTimeout)) // a recorder in a test has none
-	return p.x.w.Write(b)
 }

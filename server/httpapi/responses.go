@@ -38,17 +38,20 @@ func (x *exchange) evict(memory.Kind) {
 	}
 }
 
-// meteredWriter reports the progress of a response to its account.
+// meteredWriter reports the progress of a response to its account, and gives the client timeout for each chunk.
 type meteredWriter struct {
 	http.ResponseWriter
 	account *memory.Account
+	timeout time.Duration
 }
 
 func (w meteredWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 func (w meteredWriter) Write(b []byte) (written int, err error) {
 	for {
-		w.account.Progress(memory.Replies) // the conversion is over, or the last chunk was sent
+		// The conversion is over, or the last chunk was sent.
+		w.account.Progress(memory.Replies)
+		_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(time.Now().Add(w.timeout)) // a recorder in a test has none
 		n, err := w.ResponseWriter.Write(b[written:min(written+watchChunk, len(b))])
 		if written += n; err != nil || written == len(b) {
 			return written, err
@@ -88,7 +91,9 @@ func (x *exchange) awaitJSON(ctx context.Context, valueBytes int64) bool {
 		if x.account.Reserve(int(need), func(others int64) bool { return others <= free && x.fits(others, need) }) {
 			break
 		}
-		x.Pool.Evict(memory.Stalled, func() bool { return x.Pool.Used(memory.Replies) > free }, memory.Replies)
+		used := x.Pool.Used(memory.Replies)
+		half := used + (free-used)/2 // what closing frees is free afterwards
+		x.Pool.Evict(memory.Stalled, func() bool { return x.Pool.Used(memory.Replies) > half }, memory.Replies)
 		select {
 		case <-ctx.Done():
 			return false

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/internal/memory"
+	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/server/feed"
 	"github.com/raftkv/raftkv/statemachine"
 )
@@ -134,7 +136,7 @@ func TestResponseThatIsReadOutlivesAStalledOne(t *testing.T) {
 		reader.Set(memory.Replies, 8<<20)
 		pool.Open(func(memory.Kind) {}).Set(memory.Replies, 1<<20)
 		time.Sleep(time.Second)
-		io.WriteString(meteredWriter{httptest.NewRecorder(), reader}, "v")
+		io.WriteString(meteredWriter{httptest.NewRecorder(), reader, time.Second}, "v")
 		pool.Shed()
 	})
 }
@@ -149,4 +151,52 @@ func TestOnlyStringsAreChargedInPieces(t *testing.T) {
 	if items, last := listed(t, s, "?prefix=string"); len(items) != 1 {
 		t.Errorf("listed %d strings: %+v", len(items), last)
 	}
+}
+
+func TestWaitingWatcherClosesOnlyAsManyAsItMust(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, closed := newAPI(API{Pool: poolOf(20<<20, 40<<20)}, nil, nil), 0
+		for range 18 {
+			a.Pool.Open(func(memory.Kind) { closed++ }).Set(memory.Replies, 1<<20)
+		}
+		time.Sleep(memory.Stalled)
+		x := &exchange{api: a, account: a.Pool.Open(nil)}
+		if !x.awaitJSON(t.Context(), 1<<20) || closed != 8 {
+			t.Errorf("%d of 18 stalled clients were closed, want 8", closed)
+		}
+	})
+}
+
+// slowLink is a client that takes a MiB per second, and fails at the write deadline.
+type slowLink struct {
+	*httptest.ResponseRecorder
+	deadline time.Time
+}
+
+func (l *slowLink) SetWriteDeadline(t time.Time) error {
+	l.deadline = t
+	return nil
+}
+
+func (l *slowLink) Write(b []byte) (int, error) {
+	if time.Sleep(time.Duration(len(b)) * time.Second >> 20); time.Now().After(l.deadline) {
+		return 0, os.ErrDeadlineExceeded
+	}
+	return l.ResponseRecorder.Write(b)
+}
+
+func TestSteadyReaderGetsAllOfALargeValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, value := newMemory(feed.Config{}), strings.Repeat("v", 4<<20)
+		set(m, "k", value)
+		a := newAPI(API{Backend: m, Feed: m.hub, WriteTimeout: time.Second}, new(node.Times), nil)
+		for _, path := range []string{"/v1/kv/k", "/v1/kv?prefix=k", "/v1/watch?after=0"} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			link := &slowLink{httptest.NewRecorder(), time.Now().Add(time.Second)}
+			a.serveV1(link, request(t, "GET "+path).WithContext(ctx))
+			if cancel(); !strings.Contains(link.Body.String(), value) {
+				t.Errorf("%s ends after %d bytes: %.100s", path, link.Body.Len(), link.Body)
+			}
+		}
+	})
 }

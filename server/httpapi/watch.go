@@ -243,9 +243,7 @@ func (s *watching) event(e *feed.Event) (value []byte) {
 
 // flushWith is flush when the last event lacks its long value.
 func (s *watching) flushWith(value []byte) bool {
-	c := http.NewResponseController(s.w)
-	_ = c.SetWriteDeadline(time.Now().Add(s.WriteTimeout))
-	return writeWithValue(s.w, s.buf.Next(s.buf.Len()), value) == nil && c.Flush() == nil
+	return writeWithValue(s.w, s.buf.Next(s.buf.Len()), value) == nil && http.NewResponseController(s.w).Flush() == nil
 }
 
 // say appends an event with a document. JSON has no line breaks, so that it is one line of data.
@@ -294,11 +292,9 @@ func (s *watching) flush() bool {
 	if s.buf.Len() == 0 {
 		return true
 	}
-	c := http.NewResponseController(s.w)
-	_ = c.SetWriteDeadline(time.Now().Add(s.WriteTimeout))
 	_, err := s.w.Write(s.buf.Bytes())
 	if err == nil {
-		err = c.Flush()
+		err = http.NewResponseController(s.w).Flush()
 	}
 	if s.buf.Reset(); s.buf.Cap() > 4*watchChunk {
 		s.buf = bytes.Buffer{}
