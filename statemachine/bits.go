@@ -164,6 +164,7 @@ func (ex *executor) bitOp(c *Command, _ *item, dst []byte) []byte {
 }
 
 func foldBits(op int64, out []byte, sources []collection.Content) {
+	shortest := int64(len(out))
 	for i, v := range sources {
 		for at, piece := range v.Pieces(0, int(v.Bytes())) {
 			if i == 0 && op != BitNot {
@@ -172,9 +173,10 @@ func foldBits(op int64, out []byte, sources []collection.Content) {
 				combineBits(op, out[at:], piece)
 			}
 		}
-		if op == BitAnd {
-			clear(out[v.Bytes():])
-		}
+		shortest = min(shortest, v.Bytes())
+	}
+	if op == BitAnd {
+		clear(out[shortest:])
 	}
 }
 
@@ -182,15 +184,28 @@ func foldBits(op int64, out []byte, sources []collection.Content) {
 func (ex *executor) storeBits(c *Command, dst []byte, combine func(op int64, out []byte, sources []collection.Content)) []byte {
 	s, key := ex.st, c.Args[0]
 	var sources []collection.Content
-	size := 0
+	var repeated []*item
+	size, repeats := 0, map[*item]int{}
 	for _, k := range c.Args[1:] {
 		var v collection.Content
 		if it, live := s.Find(k); live {
 			v = it.Content()
+			s.Charge(v.Bytes())
+			if repeats[it]++; repeats[it] == 3 {
+				repeated = append(repeated, it)
+			}
+			if repeats[it] > 2 {
+				continue
+			}
 		}
 		sources = append(sources, v)
 		size = max(size, int(v.Bytes()))
-		s.Charge(v.Bytes())
+	}
+	// No operator tells four copies of a source from two, or five from three. That bounds the work by the size of the data.
+	for _, it := range repeated {
+		if repeats[it]%2 == 1 {
+			sources = append(sources, it.Content())
+		}
 	}
 	it := s.FindForWrite(key)
 	if size == 0 {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/statemachine/internal/collection"
 )
 
 // stepped is a machine where a request may go through 100 elements, with two sets and two sorted sets of 30 each.
@@ -148,6 +150,44 @@ func TestScriptsAreChargedForTheWorkDone(t *testing.T) {
 			if strings.Contains(got, "(script-bytes)") != (i == 1) {
 				t.Errorf("100 times %v %q: %.80s", c.Op, c.Args, got)
 			}
+		}
+	}
+}
+
+// Without the bound, one command could keep every node busy for hours, and again at each replay.
+func TestBitOpReadsARepeatedSourceAtMostThreeTimes(t *testing.T) {
+	r := levelled(t)
+	r.do(cmd(OpSet, "a", "\x0f\x0f"))
+	r.do(cmd(OpSet, "b", "\x33"))
+	read := 0
+	c := cmd(OpBitOp, append([]string{"to"}, slices.Repeat([]string{"a", "b", "missing"}, 1000)...)...)
+	r.m.storeBits(&c, nil, func(_ int64, _ []byte, sources []collection.Content) {
+		for _, v := range sources {
+			read += int(v.Bytes())
+		}
+	})
+	if read > 3*3 {
+		t.Errorf("it reads %d bytes of sources that have 3", read)
+	}
+}
+
+func TestBitOpCountsEachRepetitionOfASource(t *testing.T) {
+	r := levelled(t)
+	r.do(cmd(OpSet, "a", "\x0f\x0f"))
+	r.do(cmd(OpSet, "b", "\x33"))
+	for n := 1; n <= 7; n++ {
+		copies := []string{"to", "a", "b"} // distinct keys with the same values
+		for i := range n {
+			copies = append(copies, benchMember(i))
+			r.do(cmd(OpSet, benchMember(i), "\x0f\x0f"))
+		}
+		repeated := append(copies[:3:3], slices.Repeat([]string{"a"}, n)...)
+		for operator, op := range map[int64]Op{BitAnd: OpBitOp, BitOr: OpBitOp, BitXor: OpBitOp,
+			BitDiff: OpBitCompare, BitDiff1: OpBitCompare, BitAndOr: OpBitCompare, BitOne: OpBitCompare} {
+			r.do(cmd(op, copies...).with(operator))
+			want := r.query(cmd(OpGet, "to"))
+			r.do(cmd(op, repeated...).with(operator))
+			r.expect(want, cmd(OpGet, "to"))
 		}
 	}
 }
