@@ -93,3 +93,21 @@ func TestReceivedChangesOutliveTheSource(t *testing.T) {
 		t.Error("a received write was dropped")
 	}
 }
+
+// A long download leaves the session unused too.
+func TestWaitingMigrationKeepsItsSession(t *testing.T) {
+	node := emptyCluster(t)
+	redis := startRedis(t, "redis-7.0", t.TempDir())
+	redis.must("SET", "k", "v")
+	m := startMigration(t, redis, "--scan").await("press Enter")
+	restore := func() { node.must("RAFT", "SETLIMIT", "session-idle", "3600000") }
+	defer restore()
+	node.must("RAFT", "SETLIMIT", "session-idle", "6000")
+	younger := node.must("SESSION", "OPEN").Text()
+	testenv.Eventually(t, "an unused session to expire", func() bool {
+		return strings.HasPrefix(node.Do("SESSION", "INFO", younger).Text(), "SESSIONEXPIRED")
+	})
+	restore()
+	m.finish()
+	requireEqual(t, redis)
+}

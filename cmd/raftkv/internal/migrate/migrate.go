@@ -79,6 +79,8 @@ type migration struct {
 
 // Run migrates until writes have stopped and both sides are verified to be equal.
 func Run(ctx context.Context, cfg Config) (Result, error) {
+	ctx, end := context.WithCancel(ctx)
+	defer end()
 	m := &migration{Config: cfg, ctx: ctx, cluster: bulk.NewCluster(ctx, cfg.Target), announced: map[string]bool{}}
 	defer m.cluster.Close()
 	if !m.DryRun {
@@ -122,8 +124,25 @@ func (m *migration) openWriter() error {
 	if err == nil {
 		// No application reads the selected keys yet, and a staged copy might not fit.
 		m.writer, writer.InPlace = writer, true
+		go keepAlive(m.ctx, m.Target, writer.Session())
 	}
 	return err
+}
+
+// keepAlive keeps a session from expiring during a long download or while the source is quiet, until it is closed.
+func keepAlive(ctx context.Context, target client.Config, session string) {
+	cluster := bulk.NewCluster(ctx, target)
+	defer cluster.Close()
+	for tick := time.Tick(time.Second); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		if _, err := cluster.Do("SESSION", "KEEPALIVE", session); replyCode(err) == "SESSIONEXPIRED" {
+			return
+		}
+	}
 }
 
 func (m *migration) advancedSinceAbort() bool {
