@@ -54,6 +54,7 @@ type view struct {
 	owners   map[*item]*keptKey // see keptkeys.go
 	suspects []*keptKey         // whose owners the running entry has changed
 	shared   int64              // see SharedViewBytes
+	guessed  int64              // how much of that the view still holds, probably
 
 	users    []User // as they were
 	nextUser int

@@ -13,13 +13,15 @@ import (
 //
 //	the same value                          nothing is charged
 //	a string or small collection, replaced  its size is charged against LimitView
-//	a large collection or paged string      SharedViewBytes: the view holds between a few nodes and all of it
+//	a large collection or paged string      SharedViewBytes: the view holds between a few nodes and all of it.
+//	                                        ViewBytes counts one node after an edit, and all after a removal
 
 // keptKey is a key as it was when the view was frozen.
 type keptKey struct {
 	store.Record
 	footprint int64
 	cost      int64 // its part of view.bytes
+	guess     int64 // its part of view.guessed
 	owner     *item // holds the same value, or did before the running entry; nil once that has ended
 }
 
@@ -82,7 +84,7 @@ func (v *view) suspect(k *keptKey) {
 
 // drop ends the charge for a kept key.
 func (v *view) drop(k *keptKey) {
-	v.bytes -= k.cost
+	v.bytes, v.guessed = v.bytes-k.cost, v.guessed-k.guess
 	v.follow(k, nil)
 }
 
@@ -127,8 +129,12 @@ func (v *view) chargeReplaced() {
 		if k.owner == nil || k.heldBy(k.owner) {
 			continue
 		}
+		edited := sharesParts(k.owner.Content())
 		if v.follow(k, nil); sharesParts(k.Content) {
-			v.shared += k.footprint
+			if k.guess = k.footprint; edited {
+				k.guess = min(k.guess, undoNodeBytes)
+			}
+			v.shared, v.guessed = v.shared+k.footprint, v.guessed+k.guess
 		} else {
 			k.cost += k.Bytes()
 			bytes += k.Bytes()

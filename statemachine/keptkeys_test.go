@@ -59,6 +59,38 @@ func TestViewIsChargedOnlyWhatItAloneHolds(t *testing.T) {
 	}
 }
 
+// Writers are slowed down by ViewBytes, so it must grow with the collections that only the view keeps alive.
+func TestChangedCollectionsCountForPacing(t *testing.T) {
+	r := levelled(t)
+	for _, key := range []string{"deleted", "replaced", "edited"} {
+		for i := range 100 {
+			r.quick(cmd(OpHSet, key, fmt.Sprint(i), strings.Repeat("v", 1000)))
+		}
+	}
+	r.m.LimitView(10_000) // which they do not abort
+	if err := r.m.Freeze(); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct {
+		c           Command
+		least, most int64
+	}{
+		{cmd(OpDel, "deleted"), 100_000, 150_000},
+		{cmd(OpSet, "replaced", "v"), 100_000, 150_000},
+		{cmd(OpHSet, "edited", "f", "v"), 1000, 10_000},
+	} {
+		before, _ := r.m.ViewBytes()
+		r.do(step.c)
+		if held, _ := r.m.ViewBytes(); held-before < step.least || held-before > step.most {
+			t.Errorf("%v counts as %d bytes", step.c.Op, held-before)
+		}
+	}
+	_, done, err := r.m.Step(nil, 1<<30)
+	if held, _ := r.m.ViewBytes(); !done || held != 0 {
+		t.Errorf("%d bytes count after the last step: %v", held, err)
+	}
+}
+
 // What is not charged must not be held either.
 func TestSmallWritesToFrozenValuesAllocateLittle(t *testing.T) {
 	const keys, size = 100, 100_000
