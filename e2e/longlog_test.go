@@ -5,6 +5,7 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -72,6 +73,9 @@ func TestDiskSpaceComesBack(t *testing.T) {
 		outcome, text := write(t, n, "SET", fmt.Sprint(keys), value)
 		return outcome != selftest.OK && strings.HasPrefix(text, "NOSPACE"), errors.New(text)
 	})
+	if log, err := os.ReadFile(n.Log); !strings.Contains(string(log), "the disk is too small") {
+		t.Errorf("no warning at startup: %v", err)
+	}
 	do(t, n, "FLUSHALL")
 	takesWrites(t, n)
 	for range 400 {
@@ -80,4 +84,23 @@ func TestDiskSpaceComesBack(t *testing.T) {
 			return outcome == selftest.OK, errors.New(text)
 		})
 	}
+}
+
+// A snapshot that a backup or a follower has read stays beside the next one, but not when space is low.
+func TestDiskSpaceComesBackAfterABackup(t *testing.T) {
+	parallel(t)
+	c, _ := startOnDisks(t, 480, selftest.Options{Voters: 1, YAML: patient})
+	n := c.Nodes[0]
+	fillWith(t, n, "data", 60, 1<<20)
+	succeed(t, "backup", "--endpoints", n.Client, filepath.Join(t.TempDir(), "b.rkvbackup"))
+	// With the snapshot, less than disk.low_space_bytes is free, even when the log is gone.
+	if err := os.WriteFile(filepath.Join(n.Data, "other"), make([]byte, 140<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the disk to be low", func() (bool, error) {
+		_, text := write(t, n, "SET", "key", "value")
+		return strings.HasPrefix(text, "NOSPACE"), errors.New(text)
+	})
+	do(t, n, "FLUSHALL")
+	takesWrites(t, n)
 }

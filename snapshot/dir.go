@@ -52,6 +52,7 @@ type Dir struct {
 	saving    bool
 	receiving bool
 	served    raft.EntryID // what another node was given last
+	spared    raft.EntryID // the older snapshot that stays only because it was served
 	faults    []error
 }
 
@@ -275,7 +276,11 @@ func (d *Dir) retire(made raft.EntryID) {
 			older += size
 		}
 		if id == made || (i < d.opt.Keep || i == 1 && id == served) && older <= d.opt.KeepBytes {
-			oldest = i
+			if oldest = i; id != made && i >= d.opt.Keep {
+				d.mu.Lock()
+				d.spared = id
+				d.mu.Unlock()
+			}
 			continue
 		}
 		if err := d.remove(d.file(id, "")); err != nil {
@@ -293,6 +298,19 @@ func (d *Dir) retire(made raft.EntryID) {
 			}
 		}
 	}
+}
+
+// Trim removes the older snapshot that stays only because it was served. Call it when disk space is short.
+// Those who have the file open can read it to its end.
+func (d *Dir) Trim() error {
+	d.mu.Lock()
+	id := d.spared
+	d.spared = raft.EntryID{}
+	d.mu.Unlock()
+	if id.Index == 0 {
+		return nil
+	}
+	return d.remove(d.file(id, ""))
 }
 
 // remove removes a file of ours; one that is gone already is no error.

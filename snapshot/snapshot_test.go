@@ -298,6 +298,27 @@ func TestServedSnapshotStaysForOneMore(t *testing.T) {
 	})
 }
 
+func TestTrimRemovesOnlyTheServedOlderSnapshot(t *testing.T) {
+	onBoth(t, func(t *testing.T, fsys FS, path string) {
+		d := mustOpenDir(t, fsys, path, tiny)
+		mustSave(t, d, 6, nil)
+		r, _, err := d.Source(metaAt(6).Last, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Close()
+		for _, newest := range []raft.Index{6, 7} {
+			if newest == 7 {
+				mustSave(t, d, 7, nil)
+			}
+			if err := d.Trim(); err != nil {
+				t.Fatal(err)
+			}
+			wantNames(t, fsys, path, snapName(newest))
+		}
+	})
+}
+
 // A follower that is slow must not lose the file under its hands.
 func TestServedFileCanBeReadAfterItsRemoval(t *testing.T) {
 	onBoth(t, func(t *testing.T, fsys FS, path string) {

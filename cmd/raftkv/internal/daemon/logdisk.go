@@ -30,6 +30,9 @@ func (d *daemon) reportFreeSpace(free uint64, disk config.Disk) {
 	spares := max(min(6*logBytes, 768<<20), 2*data, 32<<20)
 	if free < uint64(int64(disk.LowSpaceBytes)+data+data/2+logBytes) {
 		spares = 0
+		if err := d.snapshots.Trim(); err != nil {
+			d.log.Warn("an old snapshot could not be removed", "error", err)
+		}
 	}
 	d.store.LimitSpares(spares)
 }
