@@ -181,7 +181,7 @@ type HTTP struct {
 	Requests int `key:"requests" default:"1024" min:"1" max:"1048576"`
 	// BodyBytes is the maximum total size of request bodies in flight; further requests are rejected as busy.
 	BodyBytes Bytes `key:"body_bytes" default:"256MiB" min:"1MiB" max:"64GiB"`
-	// WriteTimeout is how long a client may stop reading a list or a watch before it is disconnected.
+	// WriteTimeout is how long a client may stop reading a response before it is disconnected.
 	WriteTimeout time.Duration `key:"write_timeout" default:"30s" min:"100ms" max:"1h"`
 }
 
@@ -227,7 +227,7 @@ type Snapshot struct {
 	StepBytes Bytes `key:"step_bytes" default:"256KiB" min:"4KiB" max:"64MiB"`
 	// OverlayBytes is how much memory a snapshot may hold for keys that are written meanwhile. Writes slow down to stay below it.
 	OverlayBytes Bytes `key:"overlay_bytes" default:"512MiB" min:"1MiB" max:"64GiB"`
-	// FreezeTimeout is how long a snapshot may take before it is aborted.
+	// FreezeTimeout is how long a snapshot may take for each started 4 GiB of data, before it is aborted.
 	FreezeTimeout time.Duration `key:"freeze_timeout" default:"10m" min:"1s" max:"24h"`
 }
 

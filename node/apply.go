@@ -312,6 +312,7 @@ func (a *Applier) Step(max int) bool {
 	part, last, err := a.m.Step(a.saver.Part(max), max)
 	if err != nil {
 		a.thaw(fmt.Errorf("%w: %w", errEncode, err))
+		a.pacer.strictNext = true
 		return true
 	}
 	if last {

@@ -144,7 +144,7 @@ type Tuning struct {
 	// MaxTrailingEntries bounds what stays in the log for followers that lag more
 	// or are fetching. From Config.LongLogLevel on, the size of the state bounds it instead.
 	MaxTrailingEntries int
-	// FreezeTicks is how long a view for a snapshot may stay frozen.
+	// FreezeTicks is how long a view for a snapshot may stay frozen, for each started 4 GiB of data.
 	FreezeTicks int
 
 	// VerifyTicks is the pause between two comparisons of states, 0: this node proposes

@@ -175,57 +175,6 @@ func TestQuietNodeShortensItsLog(t *testing.T) {
 	}
 }
 
-// meteredMachine has a frozen view that holds 100 bytes for each entry, until it is encoded.
-type meteredMachine struct {
-	machine
-	held, peak int64
-}
-
-const viewLimit = 10_000
-
-func (m *meteredMachine) Apply(e raft.Entry, dst []byte) []byte {
-	if len(m.frozen) > 0 {
-		m.held += 100
-		m.peak = max(m.peak, m.held)
-	}
-	return m.machine.Apply(e, dst)
-}
-
-func (m *meteredMachine) ViewBytes() (held, limit int64) { return m.held, viewLimit }
-func (m *meteredMachine) DataBytes() int64               { return longState }
-
-func TestWritesWaitForTheSnapshotInsteadOfAbortingIt(t *testing.T) {
-	h := newCluster(t, 1, nil).host(1)
-	m := &meteredMachine{machine: machine{list: []string{strings.Repeat("v", longState)}}}
-	a := NewApplier(m, raft.SnapshotMeta{}, h, h.metrics, nil)
-	a.pacer.meter, a.pacer.stepBytes = m, 500
-	a.Do(&Job{freeze: true})
-	if a.Do(noops(1000)); a.Freezing() || m.peak > viewLimit || m.peak < viewLimit/2 {
-		t.Errorf("the view held up to %d bytes of %d; still frozen: %t", m.peak, viewLimit, a.Freezing())
-	}
-}
-
-// A snapshot file that hangs delays one entry, not each of them.
-func TestWritesDoNotWaitForAHungSnapshot(t *testing.T) {
-	h := newCluster(t, 1, nil).host(1)
-	m := &meteredMachine{machine: machine{list: []string{strings.Repeat("v", longState)}}}
-	a, waits := NewApplier(m, raft.SnapshotMeta{}, h, h.metrics, nil), 0
-	a.pacer = pacer{meter: m, stepBytes: 500, await: func() bool { waits++; return false }}
-	a.Do(&Job{freeze: true})
-	h.badSave = true
-	if a.Do(noops(1000)); waits != 1 {
-		t.Errorf("waited %d times for the file, want 1", waits)
-	}
-}
-
-func noops(n raft.Index) *Job {
-	job := &Job{}
-	for i := range n {
-		job.entries = append(job.entries, raft.Entry{EntryID: raft.EntryID{Term: 1, Index: i + 1}, Type: raft.EntryNoop})
-	}
-	return job
-}
-
 func TestFollowerWithoutSnapshotsStopsAtTheLimit(t *testing.T) {
 	c, h := longCluster(t)
 	broken := c.host(3)
@@ -233,5 +182,45 @@ func TestFollowerWithoutSnapshotsStopsAtTheLimit(t *testing.T) {
 	c.write(h, "saw ", 6*longState)
 	if have, most := broken.r.logBytes(), broken.r.logLimit()+2*broken.cfg.Raft.MaxRetainedBytes; have > most {
 		t.Errorf("a log of %d bytes, want at most %d", have, most)
+	}
+}
+
+// An older binary loads the whole log into memory, and must be able to until it can no longer join.
+func TestLogStaysShortBelowItsLevel(t *testing.T) {
+	c, h := longCluster(t)
+	for _, h := range c.hosts {
+		h.r.cfg.LongLogLevel = 2
+	}
+	for range longState / 1000 {
+		c.write(h, "saw ", 1000)
+		if c.tick(lookTicks); h.r.logBytes() > h.cfg.Raft.MaxRetainedBytes {
+			t.Fatalf("a log of %d bytes", h.r.logBytes())
+		}
+	}
+}
+
+func TestFreeSpaceDecidesWhenASnapshotIsDue(t *testing.T) {
+	const mib, data = 1 << 20, 500 << 20
+	for _, tc := range []struct {
+		name            string
+		free, log, left int // MiB: on the disk, since the last snapshot, of the data
+		due             bool
+	}{
+		{"enough space", 4000, 200, 500, false},
+		{"enough space and a long log", 4000, 2000, 500, true},
+		{"tight", 900, 200, 500, true},
+		{"tight, with little to gain", 900, 20, 500, false},
+		{"low, and the data was deleted", 100, 1, 0, true},
+		{"low, and no snapshot fits", 250, 2000, 500, false},
+	} {
+		_, h := longCluster(t)
+		r := h.r
+		r.Handle(FreeSpace{Bytes: uint64(tc.free) * mib, Low: 256 * mib, Full: 64 * mib})
+		r.cfg.SnapshotBytes, r.cfg.SnapshotEntries, r.cfg.Raft.MaxRetainedBytes = ampleLog, 0, 64*mib
+		r.snap.bytes, r.snap.frozenData, r.snap.dataBytes, r.snap.sinceBytes = data, data, uint64(tc.left)*mib, tc.log*mib
+		r.handed++
+		if due := r.snapshotDue(r.core.Status(), false); due != tc.due {
+			t.Errorf("%s: due is %t", tc.name, due)
+		}
 	}
 }

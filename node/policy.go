@@ -31,6 +31,8 @@ type snapshots struct {
 	failures int
 	notAt    uint64 // tick before which no other is begun
 
+	cannotFit bool // at the last report of free space
+
 	wanted []func(raft.SnapshotMeta, error) // by operators, for the next one
 	saving []func(raft.SnapshotMeta, error) // for the one that is running
 
@@ -59,6 +61,9 @@ func (w *source) left() int {
 	return int(float64(w.grewAt-w.began) * float64(w.bytes-w.fetched) / float64(w.fetched))
 }
 
+// freezeBytes is the amount of data for which a snapshot gets another FreezeTicks.
+const freezeBytes = 4 << 30
+
 // lookAtSnapshots starts a snapshot if one is due and trims the log.
 func (r *Replica) lookAtSnapshots(s raft.Status) {
 	p := &r.snap
@@ -69,10 +74,10 @@ func (r *Replica) lookAtSnapshots(s raft.Status) {
 	fetching := r.watchSources(s)
 	switch {
 	case p.running:
-		if r.tick-p.frozenAt > uint64(r.cfg.FreezeTicks) && !p.thawing {
+		if ticks := uint64(r.cfg.FreezeTicks) * (1 + p.dueData/freezeBytes); r.tick-p.frozenAt > ticks && !p.thawing {
 			p.thawing = true
 			r.job.thaw = true
-			r.log.Warn("a snapshot timed out and was aborted", "ticks", r.cfg.FreezeTicks)
+			r.log.Warn("a snapshot timed out and was aborted", "ticks", ticks)
 		}
 	case r.snapshotDue(s, fetching):
 		r.freeze()
@@ -109,7 +114,7 @@ func (r *Replica) watchSources(s raft.Status) (fetching bool) {
 func (r *Replica) snapshotDue(s raft.Status, fetching bool) bool {
 	p := &r.snap
 	rested := r.restedOnLongLog()
-	if r.tick < p.notAt && len(p.wanted) == 0 || r.handed <= p.meta.Last.Index {
+	if (r.tick < p.notAt || r.snapshotCannotFit()) && len(p.wanted) == 0 || r.handed <= p.meta.Last.Index {
 		return false
 	}
 	if len(p.wanted) > 0 || r.lacking(s) || r.long.unreadable > p.meta.Last.Index || r.snapshotFreesSpace() ||

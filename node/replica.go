@@ -189,7 +189,7 @@ func (r *Replica) Handle(ev Event) {
 	case Space:
 		r.onSpace(ev)
 	case FreeSpace:
-		r.free, r.freeAt = ev, r.metrics.WriteBytes.Load()
+		r.onFreeSpace(ev)
 	case LogRead:
 		r.onLogRead(ev)
 	case Tuning:

@@ -234,6 +234,21 @@ func TestFreezeIsAborted(t *testing.T) {
 	}
 }
 
+func TestLargeStateGetsMoreTimeForItsSnapshot(t *testing.T) {
+	c := newCluster(t, 1, func(cfg *Config) { cfg.SnapshotEntries, cfg.FreezeTicks = 10, 50 })
+	h := c.elect(1)
+	h.badSave = true
+	h.client().submitMany(20, "x")
+	c.tick(20)
+	h.r.snap.dueData = 40 << 30
+	if c.tick(400); !h.a.Freezing() || h.metrics.SnapshotErrors.Load() > 0 {
+		t.Error("it was aborted")
+	}
+	if c.tick(200); h.metrics.SnapshotErrors.Load() == 0 {
+		t.Error("the view stays frozen for ever")
+	}
+}
+
 // A returning follower often starts a snapshot of its old state, which the fetched one then replaces.
 func TestSaveThatAFetchReplacesIsNoError(t *testing.T) {
 	c := newCluster(t, 3, func(cfg *Config) { cfg.SnapshotEntries = 20 })

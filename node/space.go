@@ -73,6 +73,14 @@ type FreeSpace struct{ Bytes, Low, Full uint64 }
 
 func (FreeSpace) event() {}
 
+func (r *Replica) onFreeSpace(ev FreeSpace) {
+	r.free, r.freeAt = ev, r.metrics.WriteBytes.Load()
+	was := r.snap.cannotFit
+	if r.snap.cannotFit = r.snapshotCannotFit(); r.snap.cannotFit && !was {
+		r.log.Warn("no snapshot fits on the disk, so the log cannot be compacted; free space or delete data", "free", ev.Bytes, "data", r.snap.dataBytes)
+	}
+}
+
 // minReclaim is the least that a snapshot must free to be taken for disk space: a segment of the log.
 const minReclaim = 16 << 20
 
@@ -94,6 +102,11 @@ func (r *Replica) snapshotSpace() int64 {
 func (r *Replica) diskIsTight() bool {
 	need := r.snapshotSpace()
 	return r.free.Low > 0 && r.freeBytes() < int64(r.free.Low)+need+max(need/2, 2*minReclaim)
+}
+
+// snapshotCannotFit reports whether a snapshot would fill the disk, and take the reserve that votes and deletes need.
+func (r *Replica) snapshotCannotFit() bool {
+	return r.free.Low > 0 && r.freeBytes()-int64(r.snap.dataBytes) <= int64(r.free.Full/2)
 }
 
 // snapshotFreesSpace reports whether the disk is tight, and a snapshot fits and would free enough to be worth it.

@@ -31,6 +31,27 @@ var nodeMutants = []mutant{
 	{"writes do not wait for the snapshot", "writers slow down before a snapshot is given up", "node/pace.go", []edit{
 		{"grew > 0 && held > limit/4", "grew > 0 && held > limit"},
 	}, []string{"node TestWritesWaitForTheSnapshot"}},
+	{"a large overwrite pauses the node", "one entry does not wait for most of a snapshot", "node/pace.go", []edit{
+		{"!p.off && ", ""},
+	}, []string{"node TestOnlyARetriedSnapshot"}},
+	{"large overwrites abort every snapshot", "a retried snapshot is always paced", "node/apply.go", []edit{
+		{"a.pacer.strictNext = true", ""},
+	}, []string{"node TestOnlyARetriedSnapshot"}},
+	{"the log is long at any level", "an older binary can load the log", "node/longlog.go", []edit{
+		{" && r.level.inForce >= r.cfg.LongLogLevel", ""},
+	}, []string{"node TestLogStaysShortBelowItsLevel"}},
+	{"snapshots are not spaced by the data", "a snapshot is due when the log is as large as the data", "node/policy.go", []edit{
+		{"most = min(max(most, size), math.MaxInt/8)", ""},
+	}, []string{"node TestLongLogSpacesSnapshots"}},
+	{"a quiet node keeps its long log", "a snapshot is due after a quiet minute", "node/policy.go", []edit{
+		{"return rested || ", "return rested && false || "},
+	}, []string{"node TestQuietNode"}},
+	{"low space causes no snapshot", "space: deleting data frees the disk", "node/policy.go", []edit{
+		{" || r.snapshotFreesSpace()", ""},
+	}, []string{"node TestFreeSpaceDecides"}},
+	{"a snapshot fills the disk", "space: the reserve stays for votes and deletes", "node/policy.go", []edit{
+		{" || r.snapshotCannotFit()", ""},
+	}, []string{"node TestFreeSpaceDecides"}},
 	{"a replaced write counts as applied", "outcomes: applied, surely not applied and unknown are never merged", "node/tickets.go", []edit{
 		{"		if entries[id.Index-first.Index].Term == id.Term {\n			return isApplied\n		}\n		return isReplaced", "		return isApplied"},
 	}, []string{"node TestJudge"}},

@@ -68,6 +68,7 @@ var gated = []string{
 	"raftlog/entries without a checksum",
 	"snapshot/a snapshot is not synced",
 	"statemachine/a gap in a session runs",
+	"node/an unreadable log is not replaced",
 	"node/a replaced write counts as applied",
 	"resp/an unknown outcome is told as refused",
 }
