@@ -136,6 +136,11 @@ func (c *cluster) mustWrite(what string, lc load.Config) load.Result {
 func (c *cluster) run(x cell, rep int) {
 	lc := c.config(x.cl)
 	x.mod(&lc)
+	if (rep == 0 || !*together) && strings.HasPrefix(x.test, "sustained") { // its keys are its own, and inserts would cause fewer snapshots
+		fill := c.bulk(lc.Keys)
+		fill.Seq, fill.FirstKey, fill.ValueLen = true, lc.FirstKey, lc.ValueLen
+		c.mustWrite("load the keys", fill)
+	}
 	c.measure(x.test, rep, lc)
 }
 
