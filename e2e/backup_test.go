@@ -197,10 +197,11 @@ func TestBackupWithoutLeader(t *testing.T) {
 		other.Kill()
 	}
 	path := filepath.Join(t.TempDir(), "b")
-	inTime(t, c, 4, "backup", path, "--endpoints="+n.Client)
-	if _, err := os.Stat(path); err == nil {
-		t.Error("there is a file all the same")
+	written := func() bool {
+		_, err := os.Stat(path)
+		return err == nil
 	}
+	inTime(t, c, 4, written, "backup", path, "--endpoints="+n.Client)
 	succeed(t, "backup", path, "--endpoints="+n.Client, "--stale")
 	if out := succeed(t, "backup", "show", path, "k"); out != "v" {
 		t.Errorf("k is %q", out)

@@ -15,17 +15,25 @@ import (
 )
 
 // inTime runs a command that ends at its timeout, with an exit code that tells what it had learned by then.
-// It gets more time only after a stall of the machine.
-func inTime(t *testing.T, c *selftest.Cluster, want int, args ...string) {
+// It retries one case, with a longer timeout: the machine stalled, and the time ran out before the command had got that far.
+// Its code is then 1 or 4, which both mean "not applied"; applied, if not nil, reports whether it took effect all the same.
+func inTime(t *testing.T, c *selftest.Cluster, want int, applied func() bool, args ...string) {
 	t.Helper()
 	timeout := 2 * time.Second
-	unlessStalled(t, c, func() error {
+	unlessStalled(t, c, electionStall, func() error {
 		out, code := command(t, append(args, "--timeout", timeout.String())...)
 		timeout = min(4*timeout, 25*time.Second)
-		if code != want {
-			return fmt.Errorf("raftkv %v: code %d, want %d; it said: %s", args, code, want, out)
+		err := fmt.Errorf("raftkv %v: code %d, want %d; it said: %s", args, code, want, out)
+		notApplied := code == 1 || code == 4
+		switch {
+		case notApplied && applied != nil && applied():
+			t.Fatalf("raftkv %v took effect and exited with %d; it said: %s", args, code, out)
+		case code == want:
+			return nil
+		case !notApplied:
+			t.Fatal(err)
 		}
-		return nil
+		return err
 	})
 }
 
@@ -73,7 +81,7 @@ func TestCommandExitCodes(t *testing.T) {
 	} {
 		var out string
 		var code int
-		unlessStalled(t, c, func() error {
+		unlessStalled(t, c, electionStall, func() error {
 			if out, code = command(t, append(strings.Fields(tc.args), at)...); code == 4 { // nothing was done
 				return fmt.Errorf("raftkv %s found no leader", tc.args)
 			}
@@ -104,7 +112,8 @@ func TestCommandExitCodes(t *testing.T) {
 		v, outcome, _ := conn.Do(attempt, "EXISTS", "unheard")
 		return outcome != selftest.OK || v.Int == 1
 	})
-	inTime(t, c, 7, "put", "unheard", "v", "--endpoints="+p.Addr())
+	written := func() bool { return do(t, l, "EXISTS", "unheard") == "1" }
+	inTime(t, c, 7, written, "put", "unheard", "v", "--endpoints="+p.Addr())
 	if p.Bitten() == 0 {
 		t.Error("no answer was lost")
 	}
@@ -115,7 +124,7 @@ func TestCommandExitCodes(t *testing.T) {
 	// Without a quorum there is no leader soon, and a write does surely nothing.
 	other.Pause()
 	notLeading(t, l)
-	inTime(t, c, 4, "put", "k", "v", "--endpoints="+l.Client)
+	inTime(t, c, 4, nil, "put", "k", "v", "--endpoints="+l.Client)
 	other.Resume()
 	c.Close()
 	for _, args := range []string{"get k", "status", "put k v"} {

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/raftkv/raftkv/internal/testenv"
@@ -107,16 +106,11 @@ func TestKilledFollowerIsNotNoticed(t *testing.T) {
 	tormentAt(t, c, endpoints, func(w *selftest.Workload) {
 		withoutElection(t, c, "a follower is killed", func() {
 			for range 3 {
-				unlessStalled(t, c, func() error { // the clients give up on a request after a few seconds
-					before := w.Failed()
+				withoutFailures(t, c, w, func() {
 					victim.Kill()
 					progress(t, w)
 					startOne(t, c, victim)
 					progress(t, w)
-					if n := w.Failed() - before; n > 0 {
-						return fmt.Errorf("%d requests failed", n)
-					}
-					return nil
 				})
 			}
 		})

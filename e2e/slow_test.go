@@ -29,7 +29,7 @@ func TestSlowDisks(t *testing.T) {
 			progress(t, w)
 		})
 		// A stall can make the clients slower than the disk, or cause an election that fails requests.
-		unlessStalled(t, c, func() error {
+		unlessStalled(t, c, electionStall, func() error {
 			var ok, busy, other int
 			had := elections(t, c, func() { ok, busy, other = flood(t, leader(t, c), 64, 128<<10) })
 			result := fmt.Sprintf("%d writes applied, %d refused as busy, %d ended in another way, in %d elections", ok, busy, other, had)

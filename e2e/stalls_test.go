@@ -16,23 +16,23 @@ import (
 )
 
 const (
-	// stallLimit is half of the shortest default election timeout.
-	stallLimit = 250 * time.Millisecond
-	// stallWindow is the time within which the waits of a thread add up to a stall.
-	stallWindow = 2 * stallLimit
-	stallPoll   = 50 * time.Millisecond
+	// electionStall can explain an election: it is half of the shortest default election timeout.
+	electionStall = 250 * time.Millisecond
+	// requestStall can explain a failed request of a workload, whose clients allow 1 s for a dial and 4 s for a reply.
+	requestStall = time.Second
+	stallPoll    = 50 * time.Millisecond
 	// stalledRuns is how often unlessStalled runs a scenario on a machine that keeps stalling.
 	stalledRuns = 5
 )
 
 // unlessStalled runs a scenario whose result holds only while the machine gives the nodes CPU and disk, such as
-// "no election". An error of the scenario fails the test at once, unless the machine was measured to stall during
-// that run: then its precondition did not hold, and it runs again. The scenario reports all other violations to t.
-func unlessStalled(t *testing.T, c *selftest.Cluster, scenario func() error) {
+// "no election". An error of the scenario fails the test at once, unless the machine was measured to stall for limit
+// during that run: then its precondition did not hold, and it runs again. The scenario reports all other violations to t.
+func unlessStalled(t *testing.T, c *selftest.Cluster, limit time.Duration, scenario func() error) {
 	t.Helper()
 	for run := 1; ; run++ {
 		var err error
-		stall := stallsDuring(t, c, func() { err = scenario() })
+		stall := stallsDuring(t, c, limit, func() { err = scenario() })
 		switch {
 		case err == nil:
 			return
@@ -43,14 +43,14 @@ func unlessStalled(t *testing.T, c *selftest.Cluster, scenario func() error) {
 			t.Errorf("%v; the machine stalled in all %d runs: %v", err, run, stall)
 			return
 		}
-		t.Logf("%v; running it again, because %v", err, stall)
+		t.Logf("%s: running it again, because %v: %v", t.Name(), stall, err)
 	}
 }
 
 // atMost checks that f advances the term by at most so much, unless the machine stalls.
 func atMost(t *testing.T, c *selftest.Cluster, most uint64, what string, f func()) {
 	t.Helper()
-	unlessStalled(t, c, func() error {
+	unlessStalled(t, c, electionStall, func() error {
 		if had := elections(t, c, f); had > most {
 			return fmt.Errorf("%s: %d elections, want at most %d", what, had, most)
 		}
@@ -58,8 +58,21 @@ func atMost(t *testing.T, c *selftest.Cluster, most uint64, what string, f func(
 	})
 }
 
+// withoutFailures checks that no request of the workload fails during f, unless the machine stalls.
+func withoutFailures(t *testing.T, c *selftest.Cluster, w *selftest.Workload, f func()) {
+	t.Helper()
+	unlessStalled(t, c, requestStall, func() error {
+		before := w.Failed()
+		f()
+		if n := w.Failed() - before; n > 0 {
+			return fmt.Errorf("%d requests failed", n)
+		}
+		return nil
+	})
+}
+
 // stallsDuring calls f, and describes the first stall of the disk and of the scheduler meanwhile. It returns nil if there was none.
-func stallsDuring(t *testing.T, c *selftest.Cluster, f func()) error {
+func stallsDuring(t *testing.T, c *selftest.Cluster, limit time.Duration, f func()) error {
 	t.Helper()
 	probe, err := os.CreateTemp(c.Dir, "probe")
 	if err != nil {
@@ -73,15 +86,15 @@ func stallsDuring(t *testing.T, c *selftest.Cluster, f func()) error {
 		var watchers sync.WaitGroup
 		defer watchers.Wait()
 		defer cancel()
-		watchers.Go(func() { disk = watchDisk(ctx, t, probe) })
-		watchers.Go(func() { cpu = watchRunQueue(ctx, c) })
+		watchers.Go(func() { disk = watchDisk(ctx, t, probe, limit) })
+		watchers.Go(func() { cpu = watchRunQueue(ctx, c, limit) })
 		f()
 	}()
 	return errors.Join(disk, cpu)
 }
 
-// watchDisk returns an error once a small synced write takes too long. That also detects a pause of the whole machine.
-func watchDisk(ctx context.Context, t *testing.T, probe *os.File) error {
+// watchDisk returns an error once a small synced write takes as long as limit. That also detects a pause of the whole machine.
+func watchDisk(ctx context.Context, t *testing.T, probe *os.File, limit time.Duration) error {
 	for last := time.Now(); ctx.Err() == nil; {
 		time.Sleep(stallPoll)
 		_, err := probe.WriteAt([]byte{0}, 0)
@@ -90,7 +103,7 @@ func watchDisk(ctx context.Context, t *testing.T, probe *os.File) error {
 			return nil
 		}
 		now := time.Now()
-		if took := now.Sub(last) - stallPoll; took >= stallLimit {
+		if took := now.Sub(last) - stallPoll; took >= limit {
 			return fmt.Errorf("waking up and syncing one byte took %v", took.Round(time.Millisecond))
 		}
 		last = now
@@ -98,9 +111,9 @@ func watchDisk(ctx context.Context, t *testing.T, probe *os.File) error {
 	return nil
 }
 
-// watchRunQueue returns an error once a thread of a node has waited too long for a CPU. A thread that
+// watchRunQueue returns an error once a thread of a node has waited for a CPU for limit, within twice that time. A thread that
 // computes, blocks or is stopped by a signal does not wait for one, so a slow or paused node is no stall.
-func watchRunQueue(ctx context.Context, c *selftest.Cluster) error {
+func watchRunQueue(ctx context.Context, c *selftest.Cluster, limit time.Duration) error {
 	type sample struct {
 		at     time.Time
 		waited time.Duration
@@ -116,11 +129,11 @@ func watchRunQueue(ctx context.Context, c *selftest.Cluster) error {
 					continue
 				}
 				samples := append(recent[path], sample{time.Now(), waited})
-				for len(samples) > 2 && time.Since(samples[1].at) >= stallWindow {
+				for len(samples) > 2 && time.Since(samples[1].at) >= 2*limit {
 					samples = samples[1:]
 				}
 				recent[path] = samples
-				if d := waited - samples[0].waited; d >= stallLimit {
+				if d := waited - samples[0].waited; d >= limit {
 					return fmt.Errorf("a thread of %s waited %v for a CPU", n.Name, d.Round(time.Millisecond))
 				}
 			}

@@ -71,8 +71,8 @@ func TestKeyCommands(t *testing.T) {
 	}
 }
 
-// inTime runs a command that tries until its time is over, and then tells what it has
-// learned. A busy machine gets more time to learn it.
+// inTime runs a get or put that ends at its timeout and then reports what it has learned. It retries one case, with a
+// longer timeout: the time ran out before a server had answered, so the command reports that nothing was applied.
 func inTime(t *testing.T, want exitCode, text, endpoints string, args ...string) {
 	t.Helper()
 	var code exitCode
@@ -82,6 +82,15 @@ func inTime(t *testing.T, want exitCode, text, endpoints string, args ...string)
 		if code == want && strings.Contains(errOut, text) {
 			return
 		}
+		if code != exitFail && code != exitNoLeader {
+			break
+		}
+		if args[0] == "put" {
+			if got, _, _ := with("", endpoints, "get", args[1]); got != exitNotFound {
+				t.Fatalf("%v: code %d means not applied, but get exits with %d; it says: %s", args, code, got, errOut)
+			}
+		}
+		t.Logf("%v: code %d within %s; running it again", args, code, timeout)
 	}
 	t.Errorf("%v: code %d, want %d and %q; it says: %s", args, code, want, text, errOut)
 }
