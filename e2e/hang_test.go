@@ -50,15 +50,15 @@ func TestDiskHangsForLong(t *testing.T) {
 			return strings.Contains(old.Tail(20), "a disk write is hanging"), nil
 		})
 		d.thaw(t)
-		if code, err := old.Wait(deadline(t)); err != nil || code != 74 {
-			t.Errorf("%s ended with %d, %v; want 74", old.Name, code, err)
+		if err := old.Ends(deadline(t), 74); err != nil {
+			t.Error(err)
 		}
 		progress(t, w)
 	})
 }
 
 // DE-11: the disk of a follower hangs. The other nodes answer every request, and there is no election.
-// The timeouts are long enough for a busy machine; a request that waits for the disk never ends.
+// The nodes' timeouts are long enough for a busy machine; the workload's clients notice a node that blocks for 4 s.
 func TestFollowersDiskHangs(t *testing.T) {
 	parallel(t)
 	c, disks := startOnDisks(t, 64, selftest.Options{YAML: fixedLeader + patient + lowSpace})
@@ -70,20 +70,22 @@ func TestFollowersDiskHangs(t *testing.T) {
 	}
 	tormentAt(t, c, healthy, func(w *selftest.Workload) {
 		had := elections(t, c, func() {
-			d := diskOf(c, disks, hung)
-			d.freeze(t)
-			for range 10 {
-				progress(t, w)
-				for _, n := range others(c, hung) {
-					for _, command := range [][]string{{"INCR", "probe"}, {"GET", "probe"}} {
-						if outcome, text := write(t, n, command...); outcome != selftest.OK {
-							t.Fatalf("%s at %s while the disk of %s hangs: %s", command[0], n.Name, hung.Name, text)
+			withoutFailures(t, c, w, func() {
+				d := diskOf(c, disks, hung)
+				d.freeze(t)
+				for range 10 {
+					progress(t, w)
+					for _, n := range others(c, hung) {
+						for _, command := range [][]string{{"INCR", "probe"}, {"GET", "probe"}} {
+							if outcome, text := write(t, n, command...); outcome != selftest.OK {
+								t.Fatalf("%s at %s while the disk of %s hangs: %s", command[0], n.Name, hung.Name, text)
+							}
 						}
 					}
 				}
-			}
-			d.thaw(t)
-			caughtUp(t, hung, leader(t, c))
+				d.thaw(t)
+				caughtUp(t, hung, leader(t, c))
+			})
 		})
 		if had > 0 {
 			t.Errorf("%d elections", had)

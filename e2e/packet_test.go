@@ -127,10 +127,10 @@ func TestBigPacketsVanish(t *testing.T) {
 func TestNewConnectionsAreBlocked(t *testing.T) {
 	testenv.FullOnly(t)
 	parallel(t)
-	c := start(t, selftest.Options{YAML: fixedLeader})
+	c := start(t, selftest.Options{})
 	wire := newWire(t, c)
 	torment(t, c, func(w *selftest.Workload) {
-		withoutElection(t, c, "no new connections", func() {
+		atMost(t, c, 0, "no new connections", func() {
 			wire.rule(t, "tcp flags & (syn | ack) == syn")
 			progress(t, w)
 			n := follower(t, c)
@@ -140,6 +140,7 @@ func TestNewConnectionsAreBlocked(t *testing.T) {
 			}
 			progress(t, w)
 			until(t, "connections to be refused", func() (bool, error) { return wire.dropped(t) > 0, nil })
+			lives(t, others(c, n)[0], 2) // longer than an election timeout
 			if s, err := n.Status(t.Context()); err == nil && s.Ready {
 				t.Error("a node that nobody reaches calls itself ready")
 			}

@@ -79,7 +79,7 @@ func TestDifferentBootClocks(t *testing.T) {
 	parallel(t)
 	offsets := []int{3600, 365 * 86400, 86400}
 	var apart atomic.Bool
-	c := start(t, selftest.Options{YAML: fixedLeader, Wrap: func(i int, argv []string) []string {
+	c := start(t, selftest.Options{Wrap: func(i int, argv []string) []string {
 		if !apart.Load() {
 			return argv
 		}
@@ -101,14 +101,21 @@ func TestDifferentBootClocks(t *testing.T) {
 	}
 	torment(t, c, func(w *selftest.Workload) {
 		for _, n := range c.Nodes { // and it would stand still for the last one, which follows a later one
-			leads(t, c, n)
-			withoutElection(t, c, "clocks apart, "+n.Name+" leads", func() {
-				do(t, follower(t, c), "SET", "gone", "v", "PX", "1")
-				until(t, "the key to expire", func() (bool, error) { return do(t, n, "EXISTS", "gone") == "0", nil })
-				if do(t, n, "EXISTS", "stays") != "1" {
-					t.Errorf("%s leads, and a key with half an hour to live has expired", n.Name)
+			unlessStalled(t, c, electionStall, func() error {
+				leads(t, c, n)
+				had := elections(t, c, func() {
+					do(t, follower(t, c), "SET", "gone", "v", "PX", "1")
+					until(t, "the key to expire", func() (bool, error) { return do(t, n, "EXISTS", "gone") == "0", nil })
+					if do(t, n, "EXISTS", "stays") != "1" {
+						t.Errorf("%s leads, and a key with half an hour to live has expired", n.Name)
+					}
+					lives(t, n, 2) // longer than an election timeout
+					progress(t, w)
+				})
+				if had > 0 {
+					return fmt.Errorf("clocks apart, %s leads: %d elections", n.Name, had)
 				}
-				progress(t, w)
+				return nil
 			})
 		}
 		old := leader(t, c)
