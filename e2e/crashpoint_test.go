@@ -190,6 +190,9 @@ func TestCrashPointsInACluster(t *testing.T) {
 				}
 			}
 			n.Kill()
+			if err := n.Ends(deadline(t), -1); err != nil { // by SIGKILL, from strace or from here
+				t.Fatal(err)
+			}
 			fault = ""
 			if match := matchOf(t, c, n); match > 0 {
 				matched++

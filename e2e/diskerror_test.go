@@ -40,9 +40,8 @@ func TestFailedDiskWriteEndsTheNode(t *testing.T) {
 					log := filepath.Join(t.TempDir(), "strace")
 					began, logged := time.Now(), len(logOf(t, n))
 					attach(t, n, log, tc.fault)
-					code, err := n.Wait(deadline(t))
-					if err != nil || code != 74 {
-						t.Fatalf("%s ended with %d, %v; want 74", n.Name, code, err)
+					if err := n.Ends(deadline(t), 74); err != nil {
+						t.Fatal(err)
 					}
 					if log := string(logOf(t, n)[logged:]); !strings.Contains(log, "the disk failed") {
 						t.Errorf("log of %s: %s", n.Name, log)

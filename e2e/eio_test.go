@@ -116,8 +116,8 @@ func TestCacheIsNotBelievedAfterAnError(t *testing.T) {
 		pause(t, n) // else the page could be written between the hole and the loss of room
 		d.breakPage(t, newestSegment(t, n), 1)
 		n.Resume() // every other commit writes this page
-		if code, err := n.Wait(deadline(t)); err != nil || code != 74 || !strings.Contains(n.Tail(2), "the disk failed") {
-			t.Fatalf("%s ended with %d, %v:\n%s", n.Name, code, err, n.Tail(2))
+		if err := n.Ends(deadline(t), 74); err != nil || !strings.Contains(n.Tail(2), "the disk failed") {
+			t.Fatalf("%s did not end for its disk: %v\n%s", n.Name, err, n.Tail(2))
 		}
 		progress(t, w)
 		d.mend(t)

@@ -353,7 +353,7 @@ func changed(s selftest.Status, verb, name string) bool {
 }
 
 // torment starts clients, calls faults, waits until the cluster serves again, and
-// checks what the clients saw.
+// checks what the clients saw. A node that ends by itself fails the test, unless faults expects that with Node.Ends.
 func torment(t *testing.T, c *selftest.Cluster, faults func(w *selftest.Workload)) {
 	t.Helper()
 	tormentAt(t, c, c.Endpoints(), faults)
@@ -388,7 +388,7 @@ func tormentAt(t *testing.T, c *selftest.Cluster, endpoints []string, faults fun
 		t.Error(err)
 	}
 	sameState(t, c)
-	if err := errors.Join(c.CheckLogs(rules), rules.Err()); err != nil {
+	if err := errors.Join(c.CheckLogs(rules), rules.Err(), c.Deaths()); err != nil {
 		t.Error(err)
 	}
 	t.Logf("%s: %v, newest term %d, %d looks at the rules", t.Name(), res, rules.Terms(), rules.Looks())

@@ -17,8 +17,8 @@ func supervise(t *testing.T, n *selftest.Node, done func() (bool, error)) (death
 	until(t, n.Name+" under supervision", func() (bool, error) {
 		if n.Pid() == 0 {
 			deaths++
-			if code, err := n.Wait(t.Context()); code != 74 {
-				t.Fatalf("%s ended with %d, %v: %s", n.Name, code, err, n.Tail(2))
+			if err := n.Ends(t.Context(), 74); err != nil {
+				t.Fatal(err)
 			}
 			if deaths > 3 {
 				t.Fatalf("%s dies again and again: %s", n.Name, n.Tail(2))

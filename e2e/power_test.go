@@ -18,11 +18,20 @@ import (
 // cut takes the power of nodes: first their disks, then the processes.
 func cut(t *testing.T, c *selftest.Cluster, disks []*disk, nodes ...*selftest.Node) {
 	t.Helper()
+	var running []*selftest.Node
 	for _, n := range nodes {
+		if n.Pid() != 0 {
+			running = append(running, n)
+		}
 		diskOf(c, disks, n).powerCut(t)
 	}
-	for _, n := range nodes {
+	for _, n := range running {
 		n.Kill()
+		// It may have ended first, in any way, because its disk was gone.
+		code, err := n.Wait(t.Context())
+		if err := errors.Join(err, n.Ends(t.Context(), code)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	for _, n := range nodes {
 		diskOf(c, disks, n).powerOn(t)
