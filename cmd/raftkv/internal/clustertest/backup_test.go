@@ -14,7 +14,7 @@ func TestOneNodeMakesScheduledBackups(t *testing.T) {
 	run(t, 3, "backup: {every: 5s, to: '"+testenv.MemoryDir(t)+"'}\n", func(t *testing.T, c *cluster) {
 		made := func() (counts []int) {
 			for _, n := range c.nodes {
-				counts = append(counts, strings.Count(n.log(), `msg="backed up"`))
+				counts = append(counts, strings.Count(n.log(), `"msg":"backed up"`))
 			}
 			return counts
 		}

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
+	"runtime/pprof"
 	"slices"
 	"strconv"
 	"strings"
@@ -63,6 +65,7 @@ type process struct {
 	ended   chan struct{} // closed when err is set
 	err     error
 	killed  atomic.Bool
+	mayExit atomic.Bool // the test expects it to end by itself
 }
 
 // run calls test in virtual time, with a cluster whose nodes are all ready.
@@ -114,6 +117,7 @@ func (n *node) clientAddr() string { return n.ip + ":5001" }
 func (n *node) peerAddr() string   { return n.ip + ":5101" }
 func (n *node) httpAddr() string   { return n.ip + ":5201" }
 func (n *node) dataDir() string    { return filepath.Join(n.c.dir, n.name) }
+func (n *node) logFile() string    { return n.dataDir() + ".log" }
 
 // config writes the node's YAML file and loads it, with settings such as "node.priority=1".
 func (n *node) config(settings ...string) config.Config {
@@ -136,7 +140,7 @@ func (n *node) config(settings ...string) config.Config {
 	return loaded.Config
 }
 
-// start starts the daemon, once its previous run has ended.
+// start starts the daemon, once its previous run has ended. If it ends without kill or expectExit, the test fails.
 func (n *node) start(settings ...string) {
 	cfg := n.config(settings...)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -148,7 +152,7 @@ func (n *node) start(settings ...string) {
 		n.wait()
 		p.number += previous.number
 	}
-	log, err := os.OpenFile(n.dataDir()+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := os.OpenFile(n.logFile(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	n.c.must(err)
 	// A daemon flushes before it calls os.Exit, which ends all tests.
 	flush := func() { fmt.Fprintf(os.Stderr, "%s: %s exits:\n%s", n.c.t.Name(), n.name, n.log()) }
@@ -157,9 +161,15 @@ func (n *node) start(settings ...string) {
 		defer close(p.ended)
 		defer log.Close()
 		defer p.sockets.kill()
-		p.err = daemon.RunOn(ctx, p.sockets, "test", cfg, slog.New(slog.NewTextHandler(log, nil)), flush, p.control)
+		p.err = daemon.RunOn(ctx, p.sockets, "test", cfg, slog.New(slog.NewJSONHandler(log, nil)), flush, p.control)
+		if !p.killed.Load() && !p.mayExit.Load() {
+			n.c.t.Errorf("%s ended by itself: %v", n.name, p.err)
+		}
 	})
 }
+
+// expectExit allows the running daemon to end by itself.
+func (n *node) expectExit() { n.process.Load().mayExit.Store(true) }
 
 // kill closes all sockets of the daemon at once, so that peers and clients see a crash. Its disk sees a shutdown.
 func (n *node) kill() {
@@ -199,7 +209,7 @@ func (n *node) runs() bool {
 }
 
 func (n *node) log() string {
-	b, _ := os.ReadFile(n.dataDir() + ".log") // missing if it never ran
+	b, _ := os.ReadFile(n.logFile()) // missing if it never ran
 	return string(b)
 }
 
@@ -350,6 +360,24 @@ func (c *cluster) sameState() {
 		}
 		return true
 	})
+}
+
+// goroutines counts the goroutines of this test that have text in their stack trace. Other tests share the process.
+func (c *cluster) goroutines(text string) (count int) {
+	c.t.Helper()
+	var dump strings.Builder
+	c.must(pprof.Lookup("goroutine").WriteTo(&dump, 2))
+	bubble := regexp.MustCompile(`synctest bubble \d+`)
+	own := bubble.FindString(dump.String()) // the caller comes first
+	for stack := range strings.SplitSeq(dump.String(), "\n\n") {
+		if bubble.FindString(stack) == own && strings.Contains(stack, text) {
+			count++
+		}
+	}
+	if count == 0 {
+		c.t.Fatalf("no goroutine of %q has %q in its stack trace", own, text)
+	}
+	return count
 }
 
 // withoutElection fails the test if any node enters a new term during f.

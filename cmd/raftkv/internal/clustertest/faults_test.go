@@ -78,7 +78,7 @@ func (c *cluster) workload(nodes []*node) *selftest.Workload {
 }
 
 // underLoad runs faults while clients use every node. Then it checks that their history is linearizable, that each
-// acknowledged write took effect once, that all nodes have the same state, and the rules of selftest.Rules.
+// acknowledged write took effect once, that all nodes have the same state, and that their status and logs follow selftest.Rules.
 func (c *cluster) underLoad(faults func(w *selftest.Workload)) {
 	c.t.Helper()
 	c.underLoadAt(c.nodes, faults)
@@ -110,6 +110,11 @@ func (c *cluster) underLoadAt(nodes []*node, faults func(w *selftest.Workload)) 
 	res, err := w.Stop(filepath.Join(os.TempDir(), "raftkv-"+filepath.Base(c.t.Name())+".html"))
 	c.must(err)
 	c.sameState()
+	var logs selftest.Cluster
+	for _, n := range c.nodes {
+		logs.Nodes = append(logs.Nodes, &selftest.Node{Name: n.name, Log: n.logFile()})
+	}
+	c.must(logs.CheckLogs(rules))
 	c.must(rules.Err())
 	c.t.Logf("%v, newest term %d", res, rules.Terms())
 }

@@ -51,15 +51,17 @@ func TestRequestsFitTheSmallestFrame(t *testing.T) {
 func TestOneRequestAtAllNodesAtOnce(t *testing.T) {
 	run(t, 3, "", func(t *testing.T, c *cluster) {
 		session, want := c.nodes[0].do("SESSION", "OPEN"), ""
+		var conns []*selftest.Conn // a dial takes virtual time
+		for _, n := range c.nodes {
+			conns = append(conns, selftest.NewConn(n.dial()))
+		}
 		for seq := 1; seq <= 100; seq++ {
 			token := fmt.Sprintf("<%d>", seq)
 			want += token
 			var all sync.WaitGroup
-			for _, n := range c.nodes {
-				conn := selftest.NewConn(n.dial())
+			for i, n := range c.nodes {
 				all.Go(func() {
-					defer conn.Close()
-					if v, _, err := conn.Do(waitLimit, "ONCE", session, strconv.Itoa(seq), "APPEND", "k", token); err != nil || v.Int != int64(len(want)) {
+					if v, _, err := conns[i].Do(waitLimit, "ONCE", session, strconv.Itoa(seq), "APPEND", "k", token); err != nil || v.Int != int64(len(want)) {
 						t.Errorf("request %d at %s: %d, %v; want %d", seq, n.name, v.Int, err, len(want))
 					}
 				})
@@ -69,13 +71,16 @@ func TestOneRequestAtAllNodesAtOnce(t *testing.T) {
 		if got := c.leader().do("GET", "k"); got != want {
 			t.Errorf("the key holds %s", got)
 		}
+		c.sameState()
 	})
 }
 
 // PC-01: a follower dies and returns. The clients of the other nodes see no error.
 func TestDeadFollowerIsNotNoticed(t *testing.T) {
 	run(t, 3, "", func(t *testing.T, c *cluster) {
-		victim := c.follower()
+		victim := c.leader() // so that its log shows a term that it must remember
+		victim.do("RAFT", "TRANSFER", c.follower().name)
+		c.ready()
 		c.underLoadAt(c.others(victim), func(w *selftest.Workload) {
 			c.withoutElection("a follower restarts", func() {
 				for range 3 {

@@ -89,6 +89,7 @@ func TestNodeJoinsAndOldLeaderLeaves(t *testing.T) {
 			})
 			c.wantVoters(c.nodes...)
 			remove := func(n *node) {
+				n.expectExit()
 				c.leader().do("RAFT", "MEMBER", "REMOVE", n.name)
 				if code := n.wait(); code != exit.Identity {
 					t.Errorf("the removed node %s exited with status %d, want %d", n.name, code, exit.Identity)

@@ -59,7 +59,7 @@ func TestFollowerCutFromLeaderOnly(t *testing.T) {
 }
 
 // NP-08, NP-14: links are reset with data in flight, or cut for a moment. Clients make progress,
-// the leader stays, and connections don't pile up.
+// the leader stays, and neither connections nor goroutines pile up.
 func TestFlappingLinks(t *testing.T) {
 	run(t, 3, "", func(t *testing.T, c *cluster) {
 		c.underLoad(func(w *selftest.Workload) {
@@ -71,7 +71,7 @@ func TestFlappingLinks(t *testing.T) {
 				return sum / 2 // each has two ends
 			}
 			const flaps = 60
-			before := dials()
+			before, running := dials(), c.goroutines("raftkv/transport.")
 			c.withoutElection("flapping links", func() {
 				for i := range flaps {
 					a, b := c.nodes[i%3], c.nodes[(i+1)%3]
@@ -88,6 +88,9 @@ func TestFlappingLinks(t *testing.T) {
 			if n := dials() - before; n < flaps/2 || n > 2*flaps {
 				t.Errorf("%d resets caused %d dials", flaps/2, n)
 			}
+			if n := c.goroutines("raftkv/transport.") - running; n >= flaps/2 {
+				t.Errorf("%d resets left %d more goroutines", flaps/2, n)
+			}
 		})
 		for _, n := range c.nodes {
 			if open := c.network.open(n.ip, c.clients.ip); open != 2 {
@@ -102,13 +105,28 @@ func TestDeadNodeIsDialledSeldom(t *testing.T) {
 	run(t, 3, "", func(t *testing.T, c *cluster) {
 		dead := c.follower()
 		dead.kill()
-		time.Sleep(5 * time.Second)
-		_, before := c.traffic(dead)
-		const seconds, peers = 20, 2
-		time.Sleep(seconds * time.Second)
-		if _, after := c.traffic(dead); after-before < peers*seconds/2 || after-before > peers*seconds*2 {
-			t.Errorf("%d dials by %d peers in %d s", after-before, peers, seconds)
+		seldom := func(port string) {
+			time.Sleep(5 * time.Second)
+			_, before := c.traffic(dead)
+			const seconds, peers = 20, 2
+			time.Sleep(seconds * time.Second)
+			if _, after := c.traffic(dead); after-before < peers*seconds/2 || after-before > peers*seconds*2 {
+				t.Errorf("%d dials by %d peers in %d s to a port that %s", after-before, peers, seconds, port)
+			}
 		}
+		seldom("is closed")
+
+		proxy := &sockets{network: c.network, ip: dead.ip} // as in front of a dead container
+		l, err := proxy.Listen(dead.peerAddr())
+		c.must(err)
+		go func() { // ends when the listener is closed
+			for nc, err := l.Accept(); err == nil; nc, err = l.Accept() {
+				nc.Close()
+			}
+		}()
+		seldom("accepts and hangs up")
+		proxy.kill()
+
 		dead.start()
 		c.ready()
 		c.sameState()
