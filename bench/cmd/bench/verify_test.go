@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -19,7 +21,12 @@ func startRaftkv(t *testing.T) *cluster {
 		t.Fatal(err)
 	}
 	*binDir, *dataDir = t.TempDir(), t.TempDir()
-	if out, err := exec.Command("go", "build", "-C", "../../..", "-o", *binDir, "./cmd/raftkv").CombinedOutput(); err != nil {
+	// As testenv.Daemon, which this module cannot import: it does not depend on raftkv's.
+	if built := os.Getenv("TEST_DAEMON"); built != "" {
+		if err := os.Symlink(built, filepath.Join(*binDir, "raftkv")); err != nil {
+			t.Fatal(err)
+		}
+	} else if out, err := exec.Command("go", "build", "-C", "../../..", "-o", *binDir, "./cmd/raftkv").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	t.Setenv("RAFTKV_RAFT_ELECTION_TICKS", "250") // the leader stays on a busy machine
