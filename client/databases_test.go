@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/server/feed"
 	"github.com/raftkv/raftkv/server/httpapi/apitest"
 	"github.com/raftkv/raftkv/server/resp/resptest"
+	"github.com/raftkv/raftkv/statemachine"
 )
 
 func TestEveryCallUsesTheConfiguredDatabase(t *testing.T) {
@@ -19,12 +20,13 @@ func TestEveryCallUsesTheConfiguredDatabase(t *testing.T) {
 	addr, _ := apitest.Serve(t, m, feed.Config{}, nil)
 	in := func(db int) *client.Client { return dial(t, client.Config{Endpoints: []string{addr}, DB: db}) }
 
+	m.SetStatus(func(s *node.Status) { s.Level = statemachine.DatabaseLevel - 1 })
 	early := dial(t, client.Config{Endpoints: []string{addr}, DB: 1, Timeout: 100 * time.Millisecond})
 	if _, err := early.Txn().Incr("early", 1).Commit(ctx); !errors.Is(err, client.ErrNotApplied) {
 		t.Errorf("transaction while a node might ignore the database: %v", err)
 	}
 	m.SetStatus(func(s *node.Status) {
-		s.Level = 5
+		s.Level = statemachine.DatabaseLevel
 		// A second address, at which a watch that has ended tries again.
 		s.Members = append(s.Members, node.MemberStatus{HTTP: strings.Replace(s.Members[0].HTTP, "127.0.0.1", "localhost", 1)})
 	})

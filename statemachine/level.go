@@ -16,6 +16,7 @@ import "github.com/raftkv/raftkv/raft"
 const level = 6
 
 // The level from which each feature exists. Levels up to 5 are released: their results never change.
+// Two packages may not import this one and have a constant of their own: client (databaseLevel) and server/peers (sinceLevel).
 const (
 	scriptLevel = 2
 	// OneSyncLevel allows logs with one sync per write, which older binaries cannot read (raftlog.Bolt.SyncOnce).
@@ -26,6 +27,8 @@ const (
 	// WriteOnceLevel allows logs that store each large value once (raftlog.Bolt.WriteOnce).
 	WriteOnceLevel = 4
 
+	// AuditLevel allows audited commands in front of a script's reply, which older binaries would pass on to the client.
+	AuditLevel = 5
 	// DatabaseLevel introduced databases other than 0.
 	DatabaseLevel = 5
 	// MemoryLevel introduced the memory limit.

@@ -20,10 +20,6 @@ const auditMessage = "audit"
 // auditCommandBytes bounds the command text of an audit line.
 const auditCommandBytes = 512
 
-// A script runs on the leader, but only the client's node knows the client. The leader therefore puts the script's
-// Audit commands in front of its reply, as a RESP3 attribute that nodes below auditLevel would not remove.
-const auditLevel = 5
-
 // auditRecord is a request with Audit commands or scripts that waits for its log index.
 type auditRecord struct {
 	log      *slog.Logger
@@ -147,7 +143,8 @@ func (a *auditRecord) addScript(res statemachine.Result) {
 	}
 }
 
-// withAudit returns the result of a script with this reply.
+// withAudit returns the result of a script with this reply. A script runs on the leader, but only the client's node
+// knows the client. The leader therefore puts the script's Audit commands in front of its reply, as a RESP3 attribute.
 func (h *host) withAudit(reply []byte) []byte {
 	if h.audited == nil {
 		return reply
@@ -156,7 +153,7 @@ func (h *host) withAudit(reply []byte) []byte {
 	h.audited = nil
 	// This line remains if the result never reaches the client's node.
 	h.s.cfg.Log.Info("a script called audited commands", "user", h.user.Name(), "command", commands)
-	if h.s.machine.Level() < auditLevel {
+	if h.s.machine.Level() < statemachine.AuditLevel {
 		return reply
 	}
 	return append([]byte(command.AuditAttribute+commands+"\r\n"), reply...)
