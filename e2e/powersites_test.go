@@ -121,6 +121,23 @@ func TestPowerCutWhereTheLogGrows(t *testing.T) {
 	}
 }
 
+// With the default snapshot settings, each start replays sealed segments from the disk.
+func TestPowerCutOfALongLog(t *testing.T) {
+	parallel(t)
+	const cycles = 4
+	replayed := 0.0
+	k := cutter{cycles: cycles, a: acker{size: 400_000, keys: 4}, yaml: lowSpace + quick}
+	k.moment = func(n *selftest.Node) {
+		replayed += metric(t, n, "raftkv_log_read_entries_total")
+		before := sizes(t, n)
+		until(t, "the next segment", func() (bool, error) { return rotated(before, sizes(t, n)), nil })
+	}
+	acked, lost, _ := k.run(t, newDiskOf(t, "ext4", 400))
+	if judgeCuts(t, cycles, acked, lost); replayed == 0 {
+		t.Error("no entry was replayed from a sealed segment")
+	}
+}
+
 // grown tells whether a segment has become larger than it was made.
 func grown(before, now map[string]int64) bool {
 	for f, size := range now {
