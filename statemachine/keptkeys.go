@@ -14,7 +14,7 @@ import (
 //	the same value                          nothing is charged
 //	a string or small collection, replaced  its size is charged against LimitView
 //	a large collection or paged string      SharedViewBytes: the view holds between a few nodes and all of it.
-//	                                        ViewBytes counts one node after an edit, and all after a removal
+//	                                        ViewBytes counts one node after an edit, and up to maxGuess after a removal
 
 // keptKey is a key as it was when the view was frozen.
 type keptKey struct {
@@ -27,6 +27,9 @@ type keptKey struct {
 
 // followedBytes is the size from which following a value is worth more than it costs.
 const followedBytes = 256
+
+// maxGuess bounds what ViewBytes counts for one large collection, so that deleting a huge one does not pause the node.
+const maxGuess = 1 << 20
 
 // keepKey puts a key aside that is about to change, if the view still needs it.
 func (v *view) keepKey(ks *store.Keyspace, it *item) {
@@ -131,7 +134,7 @@ func (v *view) chargeReplaced() {
 		}
 		edited := sharesParts(k.owner.Content())
 		if v.follow(k, nil); sharesParts(k.Content) {
-			if k.guess = k.footprint; edited {
+			if k.guess = min(k.footprint, maxGuess); edited {
 				k.guess = min(k.guess, undoNodeBytes)
 			}
 			v.shared, v.guessed = v.shared+k.footprint, v.guessed+k.guess

@@ -67,6 +67,9 @@ func TestChangedCollectionsCountForPacing(t *testing.T) {
 			r.quick(cmd(OpHSet, key, fmt.Sprint(i), strings.Repeat("v", 1000)))
 		}
 	}
+	for i := range 10 {
+		r.quick(cmd(OpHSet, "huge", fmt.Sprint(i), strings.Repeat("v", 1<<20)))
+	}
 	r.m.LimitView(10_000) // which they do not abort
 	if err := r.m.Freeze(); err != nil {
 		t.Fatal(err)
@@ -78,6 +81,7 @@ func TestChangedCollectionsCountForPacing(t *testing.T) {
 		{cmd(OpDel, "deleted"), 100_000, 150_000},
 		{cmd(OpSet, "replaced", "v"), 100_000, 150_000},
 		{cmd(OpHSet, "edited", "f", "v"), 1000, 10_000},
+		{cmd(OpDel, "huge"), 1 << 20, 2 << 20},
 	} {
 		before, _ := r.m.ViewBytes()
 		r.do(step.c)
