@@ -121,7 +121,7 @@ func (d *Dir) Restore(load func(raft.SnapshotMeta, io.Reader) error) (raft.Snaps
 		return raft.SnapshotMeta{}, err
 	}
 	var faults []error
-	for _, id := range ids {
+	for i, id := range ids {
 		f, err := d.openComplete(id)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return raft.SnapshotMeta{}, err // no damage: permissions, open files, a disk that is gone
@@ -129,6 +129,9 @@ func (d *Dir) Restore(load func(raft.SnapshotMeta, io.Reader) error) (raft.Snaps
 		if err == nil {
 			meta, refused, damage := d.read(f, id, load)
 			if damage == nil {
+				if older := i + d.opt.Keep; refused == nil && older < len(ids) {
+					d.spare(ids[older])
+				}
 				return meta, refused
 			}
 			err = damage
@@ -190,6 +193,7 @@ func (d *Dir) read(f File, id raft.EntryID, load func(raft.SnapshotMeta, io.Read
 // SetAside takes a snapshot out of use, for a caller that found its content
 // wrong: it is kept under another name until a newer one is complete.
 func (d *Dir) SetAside(id raft.EntryID) error {
+	d.spare(raft.EntryID{}) // the older one may be needed now
 	err := d.fs.Rename(d.file(id, ""), d.file(id, damagedSuffix))
 	if err == nil {
 		err = d.fs.SyncDir(d.path)
@@ -277,9 +281,7 @@ func (d *Dir) retire(made raft.EntryID) {
 		}
 		if id == made || (i < d.opt.Keep || i == 1 && id == served) && older <= d.opt.KeepBytes {
 			if oldest = i; id != made && i >= d.opt.Keep {
-				d.mu.Lock()
-				d.spared = id
-				d.mu.Unlock()
+				d.spare(id)
 			}
 			continue
 		}
@@ -300,13 +302,18 @@ func (d *Dir) retire(made raft.EntryID) {
 	}
 }
 
+// spare records which snapshot Trim may remove, and returns the previous one.
+func (d *Dir) spare(id raft.EntryID) (previous raft.EntryID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	previous, d.spared = d.spared, id
+	return previous
+}
+
 // Trim removes the older snapshot that stays only because it was served. Call it when disk space is short.
 // Those who have the file open can read it to its end.
 func (d *Dir) Trim() error {
-	d.mu.Lock()
-	id := d.spared
-	d.spared = raft.EntryID{}
-	d.mu.Unlock()
+	id := d.spare(raft.EntryID{})
 	if id.Index == 0 {
 		return nil
 	}

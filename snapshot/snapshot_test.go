@@ -301,21 +301,32 @@ func TestServedSnapshotStaysForOneMore(t *testing.T) {
 func TestTrimRemovesOnlyTheServedOlderSnapshot(t *testing.T) {
 	onBoth(t, func(t *testing.T, fsys FS, path string) {
 		d := mustOpenDir(t, fsys, path, tiny)
-		mustSave(t, d, 6, nil)
-		r, _, err := d.Source(metaAt(6).Last, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.Close()
-		for _, newest := range []raft.Index{6, 7} {
-			if newest == 7 {
-				mustSave(t, d, 7, nil)
-			}
-			if err := d.Trim(); err != nil {
+		must := func(_ any, err error) {
+			t.Helper()
+			if err != nil {
 				t.Fatal(err)
 			}
-			wantNames(t, fsys, path, snapName(newest))
 		}
+		serve := func(index raft.Index) {
+			r, _, err := d.Source(metaAt(index).Last, 0)
+			must(nil, err)
+			r.Close()
+		}
+		trim := func(stays raft.Index) {
+			t.Helper()
+			must(nil, d.Trim())
+			wantNames(t, fsys, path, snapName(stays))
+		}
+		mustSave(t, d, 6, nil)
+		serve(6)
+		trim(6)
+		mustSave(t, d, 7, nil)
+		trim(7)
+		serve(7)
+		mustSave(t, d, 8, nil)
+		d = mustOpenDir(t, fsys, path, tiny) // a restart
+		must(d.Newest())
+		trim(8)
 	})
 }
 
