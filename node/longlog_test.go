@@ -212,6 +212,7 @@ func TestFreeSpaceDecidesWhenASnapshotIsDue(t *testing.T) {
 		{"tight, with little to gain", 900, 20, 500, false},
 		{"low, and the data was deleted", 100, 1, 0, true},
 		{"low, and no snapshot fits", 250, 2000, 500, false},
+		{"nearly full, with a long log and little data", 30, 2000, 1, true},
 	} {
 		_, h := longCluster(t)
 		r := h.r
@@ -221,6 +222,16 @@ func TestFreeSpaceDecidesWhenASnapshotIsDue(t *testing.T) {
 		r.handed++
 		if due := r.snapshotDue(r.core.Status(), false); due != tc.due {
 			t.Errorf("%s: due is %t", tc.name, due)
+		}
+	}
+}
+
+func TestRunningSnapshotIsNotReportedAsTooLarge(t *testing.T) {
+	_, h := longCluster(t)
+	for _, running := range []bool{true, false} {
+		h.r.snap.running, h.r.snap.dataBytes = running, 2<<30
+		if h.r.Handle(FreeSpace{Bytes: 1 << 30, Low: 256 << 20, Full: 64 << 20}); h.r.snap.cannotFit == running {
+			t.Errorf("running: %t, reported: %t", running, h.r.snap.cannotFit)
 		}
 	}
 }

@@ -75,6 +75,9 @@ func (FreeSpace) event() {}
 
 func (r *Replica) onFreeSpace(ev FreeSpace) {
 	r.free, r.freeAt = ev, r.metrics.WriteBytes.Load()
+	if r.snap.running || r.fetch.running {
+		return // its file is part of what is used
+	}
 	was := r.snap.cannotFit
 	if r.snap.cannotFit = r.snapshotCannotFit(); r.snap.cannotFit && !was {
 		r.log.Warn("no snapshot fits on the disk, so the log cannot be compacted; free space or delete data", "free", ev.Bytes, "data", r.snap.dataBytes)
@@ -106,7 +109,8 @@ func (r *Replica) diskIsTight() bool {
 
 // snapshotCannotFit reports whether a snapshot would fill the disk, and take the reserve that votes and deletes need.
 func (r *Replica) snapshotCannotFit() bool {
-	return r.free.Low > 0 && r.freeBytes()-int64(r.snap.dataBytes) <= int64(r.free.Full/2)
+	free := r.freeBytes()
+	return r.free.Low > 0 && free-int64(r.snap.dataBytes) <= min(int64(r.free.Full), free)/2
 }
 
 // snapshotFreesSpace reports whether the disk is tight, and a snapshot fits and would free enough to be worth it.
