@@ -172,7 +172,7 @@ http:
   # body_bytes is the maximum total size of request bodies in flight; further requests are rejected
   # as busy. Default 256MiB. From 1MiB to 64GiB.
   body_bytes: 256MiB
-  # write_timeout is how long a client may stop reading a list or a watch before it is disconnected.
+  # write_timeout is how long a client may stop reading a response before it is disconnected.
   # Default 30s. From 100ms to 1h.
   write_timeout: 30s
 
@@ -228,8 +228,8 @@ snapshot:
   # overlay_bytes is how much memory a snapshot may hold for keys that are written meanwhile. Writes
   # slow down to stay below it. Default 512MiB. From 1MiB to 64GiB.
   overlay_bytes: 512MiB
-  # freeze_timeout is how long a snapshot may take before it is aborted. Default 10m. From 1s to
-  # 24h.
+  # freeze_timeout is how long a snapshot may take for each started 4 GiB of data, before it is
+  # aborted. Default 10m. From 1s to 24h.
   freeze_timeout: 10m
 
 # limits apply to individual requests and request queues.
