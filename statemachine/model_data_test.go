@@ -49,7 +49,10 @@ func (g *generator) writeMore(m *Machine) Command {
 	case 6:
 		c := cmd(OpBitOp, g.key(), g.key()).with(int64(BitAnd + g.draw("bitop", 4)))
 		for range g.draw("more sources", 3) {
-			c.Args = append(c.Args, []byte(g.key()))
+			key := []byte(g.key())
+			for range 1 + g.draw("repeats", 4) {
+				c.Args = append(c.Args, key)
+			}
 		}
 		return c
 	case 7, 8:
