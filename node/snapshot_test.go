@@ -218,34 +218,21 @@ func TestFailedSaveIsTriedAgain(t *testing.T) {
 	}
 }
 
-// A frozen view is given up after a while.
+// A frozen view is given up after a while, which is longer for a large state.
 func TestFreezeIsAborted(t *testing.T) {
-	c := newCluster(t, 1, func(cfg *Config) { cfg.SnapshotEntries, cfg.FreezeTicks = 10, 50 })
-	h := c.elect(1)
-	h.badSave = true
-	h.client().submitMany(20, "x")
-	c.tick(20)
-	if !h.a.Freezing() {
-		t.Fatal("nothing is frozen")
-	}
-	c.tick(60)
-	if h.metrics.SnapshotErrors.Load() == 0 {
-		t.Error("the view stays frozen for ever")
-	}
-}
-
-func TestLargeStateGetsMoreTimeForItsSnapshot(t *testing.T) {
-	c := newCluster(t, 1, func(cfg *Config) { cfg.SnapshotEntries, cfg.FreezeTicks = 10, 50 })
-	h := c.elect(1)
-	h.badSave = true
-	h.client().submitMany(20, "x")
-	c.tick(20)
-	h.r.snap.dueData = 40 << 30
-	if c.tick(400); !h.a.Freezing() || h.metrics.SnapshotErrors.Load() > 0 {
-		t.Error("it was aborted")
-	}
-	if c.tick(200); h.metrics.SnapshotErrors.Load() == 0 {
-		t.Error("the view stays frozen for ever")
+	for data, ticks := range map[uint64]int{0: 0, 40 << 30: 500} {
+		c := newCluster(t, 1, func(cfg *Config) { cfg.SnapshotEntries, cfg.FreezeTicks = 10, 50 })
+		h := c.elect(1)
+		h.badSave = true
+		h.client().submitMany(20, "x")
+		c.tick(20)
+		h.r.snap.dueData = data
+		if c.tick(ticks); !h.a.Freezing() || h.metrics.SnapshotErrors.Load() > 0 {
+			t.Fatalf("%d bytes: the view did not last", data)
+		}
+		if c.tick(60); h.metrics.SnapshotErrors.Load() == 0 {
+			t.Errorf("%d bytes: the view stays frozen for ever", data)
+		}
 	}
 }
 
