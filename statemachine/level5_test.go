@@ -10,34 +10,45 @@ import (
 	"testing"
 )
 
-// A log of level 5 must replay with the results that it had, refusals included: the memory
-// estimates decide which writes happen. A line that changes in level5.golden needs a new level.
+// A log of a released level must replay with the results that it had, refusals included: the memory
+// estimates decide which writes happen. A line that changes in a golden file needs a new level.
 func TestResultsOfLevel5(t *testing.T) {
-	g := &level5{t: t, seen: make(map[Op]bool)}
+	g := &recorder{t: t, level: 5, commands: level5Examples(), seen: make(map[Op]bool)}
+	g.recordCommon()
+	g.compare()
+}
+
+// recorder records results on machines at a released level.
+type recorder struct {
+	t        *testing.T
+	level    uint32
+	commands []Command // the examples
+	out      bytes.Buffer
+	seen     map[Op]bool
+}
+
+func (g *recorder) recordCommon() {
 	g.examples()
 	g.memoryEstimates()
 	g.controlOperations()
 	g.eviction()
 	g.fullNode()
+}
+
+// compare checks that every operation of the level was recorded, and compares the record with the golden file.
+func (g *recorder) compare() {
 	for op := range Op(255) {
-		if op++; op.known() && op.info().level <= 5 && !g.seen[op] {
-			t.Errorf("operation %d (%v) is not covered", op, op)
+		if op++; op.known() && op.info().level <= g.level && !g.seen[op] {
+			g.t.Errorf("operation %d (%v) is not covered", op, op)
 		}
 	}
-	compareGolden(t, "testdata/level5.golden", g.out.Bytes())
+	compareGolden(g.t, fmt.Sprintf("testdata/level%d.golden", g.level), g.out.Bytes())
 }
 
-// level5 records results on machines at level 5.
-type level5 struct {
-	t    *testing.T
-	out  bytes.Buffer
-	seen map[Op]bool
-}
+func (g *recorder) printf(format string, args ...any) { fmt.Fprintf(&g.out, format+"\n", args...) }
 
-func (g *level5) printf(format string, args ...any) { fmt.Fprintf(&g.out, format+"\n", args...) }
-
-func (g *level5) rig(commands ...Command) *rig {
-	r := rigAt(g.t, 5)
+func (g *recorder) rig(commands ...Command) *rig {
+	r := rigAt(g.t, int64(g.level))
 	for _, c := range commands {
 		if got := r.do(c); got[0] == '-' {
 			g.t.Fatalf("%v: %s", c.Op, got)
@@ -90,7 +101,7 @@ func capacityOf(bytes int64) Command { return cmd(OpCapacity).with(bytes) }
 func policyOf(p Policy) Command { return cmd(OpMaxMemory).with(0, FlagPolicy).seq(int64(p)) }
 
 // examples runs each example on each key: alone, in a transaction and in a script, on five kinds of node.
-func (g *level5) examples() {
+func (g *recorder) examples() {
 	base := g.rig(fixture(200)...)
 	used := base.m.Memory().Used - 70*100 // about what is left once the early keys have expired
 	var nodes []func() *rig
@@ -111,7 +122,7 @@ func (g *level5) examples() {
 	before, after := cmd(OpDel, "cold0"), cmd(OpIncrBy, "n").with(1)
 	g.printf("# Digests of results, state hashes and sizes: without a limit, nearly full, above the hard limit, evicting, with low settings.")
 	readers := make([]*rig, len(nodes))
-	for _, example := range level5Examples() {
+	for _, example := range g.commands {
 		g.seen[example.Op] = true
 		line := fmt.Sprintf("%d %v", example.Op, example.Op)
 		for i, node := range nodes {
@@ -140,7 +151,7 @@ func (g *level5) examples() {
 }
 
 // memoryEstimates finds, to the byte, the capacity from which each write is no longer refused.
-func (g *level5) memoryEstimates() {
+func (g *recorder) memoryEstimates() {
 	small := g.rig(fixture(600)...)
 	// Changing the ballast takes all the temporary memory that a full node has, and 1 MiB of free capacity.
 	large := g.rig(append(fixture(600), cmd(OpSetRange, "ballast", "v").with(17<<20-1), cmd(OpLimit, "key-bytes").with(20))...)
@@ -156,7 +167,7 @@ func (g *level5) memoryEstimates() {
 		return append(entry, result...)
 	}
 	g.printf("# Free bytes needed, for each key that differs from a missing one: growth/rollback of a transaction/of a script/of a script in place.")
-	for _, example := range level5Examples() {
+	for _, example := range g.commands {
 		if example.Op.ReadOnly() {
 			continue
 		}
@@ -207,19 +218,19 @@ func keysFor(op Op) []string {
 }
 
 // record runs commands and prints their results.
-func (g *level5) record(r *rig, commands ...Command) {
+func (g *recorder) record(r *rig, commands ...Command) {
 	for _, c := range commands {
 		g.seen[c.Op] = true
 		g.state(r, c.Op.String(), r.result(c))
 	}
 }
 
-func (g *level5) state(r *rig, what string, result []byte) {
+func (g *recorder) state(r *rig, what string, result []byte) {
 	g.printf("%s: %.160s; result %.3x hash %.4x used %d", what, show(g.t, result), sha256.Sum256(result), r.m.Hash(), r.m.Memory().Used)
 }
 
 // controlOperations covers the operations that cannot be part of a transaction.
-func (g *level5) controlOperations() {
+func (g *recorder) controlOperations() {
 	g.printf("# Sessions, users, blocking commands and settings.")
 	r := g.rig(fixture(200)...)
 	text := func(c Command) string { return string(AppendCommand(nil, c)) }
@@ -245,7 +256,7 @@ func (g *level5) controlOperations() {
 }
 
 // eviction records the victims of each policy, picked by the leader and by a write.
-func (g *level5) eviction() {
+func (g *recorder) eviction() {
 	g.printf("# Eviction.")
 	node := g.rig(fixture(200)...).copier()
 	for p := AllKeysLRU; p <= VolatileTTL; p++ {
@@ -264,7 +275,7 @@ func (g *level5) eviction() {
 }
 
 // fullNode records the limits that need megabytes: temporary memory, replies and deferred removals.
-func (g *level5) fullNode() {
+func (g *recorder) fullNode() {
 	g.printf("# A full node.")
 	r := g.rig(append(fixture(600), cmd(OpSetRange, "ballast", "v").with(16<<20))...)
 	r.do(capacityOf(r.m.Memory().Used + 20_000))

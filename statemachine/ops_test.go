@@ -8,7 +8,7 @@ import (
 )
 
 // releasedLevel is the highest level in testdata/released-operations.txt.
-const releasedLevel = 5
+const releasedLevel = 6
 
 // A released binary stops at an operation or flag that it does not know, so everything it knows
 // must stay as it is, and everything else must need a higher level.
