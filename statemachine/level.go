@@ -13,9 +13,9 @@ import "github.com/raftkv/raftkv/raft"
 // Code that means something else from a level on asks state.level.
 
 // level is the newest level that this code knows.
-const level = 6
+const level = 7
 
-// The level from which each feature exists. Levels up to 5 are released: their results never change.
+// The level from which each feature exists. Levels up to 6 are released: their results never change.
 // Two packages may not import this one and have a constant of their own: client (databaseLevel) and server/peers (sinceLevel).
 const (
 	scriptLevel = 2

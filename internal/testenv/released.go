@@ -12,8 +12,8 @@ import (
 // ReleasedCommit is the latest release, and ReleasedLevel the highest level that it knows.
 // Upgrade tests start from it, and .ci/apidiff compares the API with it.
 const (
-	ReleasedCommit = "ad1a160"
-	ReleasedLevel  = 5
+	ReleasedCommit = "d69405c"
+	ReleasedLevel  = 6
 )
 
 // Level4Commit is the last release without tags on forwarded writes and without cluster time.
