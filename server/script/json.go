@@ -172,6 +172,7 @@ func (e *jsonEncoder) value(v lua.Value, depth int) {
 		if depth++; depth > min(e.config.encodeDepth, maxJSONDepth) {
 			e.t.Errorf("Cannot serialise, excessive nesting (%d)", depth)
 		}
+		e.t.Recurse(depth)
 		if n := e.arrayLen(t); n > 0 {
 			for i := range n {
 				e.add("[,"[min(i, 1) : min(i, 1)+1])

@@ -220,6 +220,7 @@ func (u *unpacker) value(depth int) lua.Value {
 		u.t.Errorf("stack overflow (too many return values at once; use unpack_one or unpack_limit instead.)")
 	}
 	u.t.Spend(1)
+	u.t.Recurse(depth)
 	switch c := u.take(1)[0]; {
 	case c < 0x80:
 		return lua.Number(float64(c))

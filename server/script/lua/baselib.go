@@ -261,6 +261,7 @@ var typeNames = func() map[string]Value {
 func (t *Thread) loadText(source, name string) []Value {
 	t.Spend(len(source))
 	t.Hold(100 * len(source)) // to the end of the run: who uses it isn't followed
+	t.Recurse(min(len(source)/2, maxTreeDepth))
 	c, err := Compile(source, name)
 	if err != nil {
 		return t.Many(Nil, t.String(err.Error()))

@@ -30,6 +30,7 @@ type proto struct {
 	hasArg      bool
 	argCaptured bool
 	slots       int
+	stack       int // bytes of Go's stack that a call needs beyond frameBytes
 	ups         []up
 	run         exec
 }
@@ -39,13 +40,18 @@ type Chunk struct{ main *proto }
 
 // Compile compiles a source. name is that of Lua: "@file", "=text" or the source itself.
 // The error is a *SyntaxError.
-func Compile(source, name string) (*Chunk, error) {
+func Compile(source, name string) (c *Chunk, err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			e, ok := r.(*SyntaxError)
+			if !ok {
+				panic(r)
+			}
+			c, err = nil, e
+		}
+	}()
 	chunk := chunkName(name)
-	f, err := parse(source, chunk)
-	if err != nil {
-		return nil, err
-	}
-	return &Chunk{compile(f, name, chunk)}, nil
+	return &Chunk{compile(parse(source, chunk), name, chunk, 0)}, nil
 }
 
 // Load makes a function of c.
@@ -62,12 +68,14 @@ type compiler struct {
 	held   int // registers in use behind the variables
 	most   int
 	weight int // steps of what was compiled since it was last taken
+	nesting
 }
 
-func compile(f *function, source, chunk string) *proto {
-	c := &compiler{f: f, source: source, chunk: chunk}
+// compile compiles a function that starts at the given depth of the syntax tree.
+func compile(f *function, source, chunk string, depth int) *proto {
+	c := &compiler{f: f, source: source, chunk: chunk, nesting: nesting{base: depth}}
 	body := c.block(f.body)
-	p := &proto{source: source, chunk: chunk, line: f.line, vararg: f.vararg, hasArg: f.hasArg, ups: f.ups, run: body, slots: f.slots + c.most}
+	p := &proto{source: source, chunk: chunk, line: f.line, vararg: f.vararg, hasArg: f.hasArg, ups: f.ups, run: body, slots: f.slots + c.most, stack: c.stackBytes()}
 	for _, v := range f.params {
 		p.params = append(p.params, v.captured)
 	}
@@ -136,6 +144,7 @@ func (fr *frame) spend(n int, at *site) {
 }
 
 func (c *compiler) stmt(s stmt) exec {
+	defer c.nest()()
 	held := c.held
 	defer func() { c.held = held }()
 	switch s := s.(type) {
@@ -501,6 +510,7 @@ func (c *compiler) returns(s *returnStmt) exec {
 // open evaluates values into registers from at on, with all that the last one has.
 // There is one register more than values.
 func (c *compiler) open(values []expr, at int) evals {
+	defer c.nest()()
 	var single []eval
 	var rest evals
 	for i, e := range values {

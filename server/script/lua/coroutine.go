@@ -43,7 +43,7 @@ func (t *Thread) start() {
 				co.other = r
 			}
 		}()
-		co.out = slices.Clone(t.call(co.fn, co.in))
+		co.out = t.clone(t.call(co.fn, co.in))
 	})
 }
 
@@ -76,7 +76,7 @@ func (t *Thread) resume(thread *Thread, args []Value) (out []Value, failed *Valu
 		return why("C stack overflow")
 	}
 	t.Spend(20)
-	co.in = slices.Clone(args)
+	co.in = t.clone(args)
 	if co.next == nil {
 		thread.start()
 	}
@@ -141,7 +141,7 @@ var coroutineLibrary = map[string]Native{
 	},
 	"wrap": func(t *Thread, args []Value) []Value {
 		th := t.newThread(t.functionArg(args, 1))
-		return t.One(Of(t.NewFunction(func(t *Thread, args []Value) []Value {
+		return t.One(t.closure(func(t *Thread, args []Value) []Value {
 			out, failed := t.resume(th, args)
 			if failed == nil {
 				return out
@@ -151,13 +151,13 @@ var coroutineLibrary = map[string]Native{
 			}
 			t.Throw(*failed)
 			return nil
-		})))
+		}, Of(th)))
 	},
 	"yield": func(t *Thread, args []Value) []Value {
 		if t.co == nil {
 			t.Throw(t.String("attempt to yield across metamethod/C-call boundary"))
 		}
-		t.co.out = slices.Clone(args)
+		t.co.out = t.clone(args)
 		if !t.co.yield(struct{}{}) {
 			panic(killed{})
 		}

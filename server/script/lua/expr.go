@@ -58,6 +58,7 @@ func isLocal(e expr) bool {
 }
 
 func (c *compiler) expr(e expr) eval {
+	defer c.nest()()
 	c.weight++
 	switch e := e.(type) {
 	case constExpr:
@@ -141,7 +142,7 @@ func (c *compiler) index(e *indexExpr) eval {
 }
 
 func (c *compiler) function(f *function) eval {
-	p := compile(f, c.source, c.chunk)
+	p := compile(f, c.source, c.chunk, c.base+c.depth)
 	return func(fr *frame) Value {
 		s := fr.t.State
 		s.Alloc(functionBytes + 8*len(p.ups))
@@ -309,6 +310,7 @@ func (c *compiler) concat(e *binaryExpr) eval {
 
 // cond compiles what is only asked whether it is true.
 func (c *compiler) cond(e expr) func(fr *frame) bool {
+	defer c.nest()()
 	switch e := e.(type) {
 	case parenExpr:
 		return c.cond(e.a)

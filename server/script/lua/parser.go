@@ -16,23 +16,14 @@ type parser struct {
 	levels int
 }
 
-// parse reads a whole source. chunk is its name in messages.
-func parse(source, chunk string) (f *function, err error) {
-	defer func() {
-		if r := recover(); r != nil {
-			e, ok := r.(*SyntaxError)
-			if !ok {
-				panic(r)
-			}
-			f, err = nil, e
-		}
-	}()
+// parse reads a whole source, or panics with a *SyntaxError. chunk is its name in messages.
+func parse(source, chunk string) *function {
 	p := &parser{lexer: lexer{chunk: chunk, src: source, line: 1, lastLine: 1}}
 	p.f = &function{vararg: true}
 	p.next()
 	p.f.body = p.block(false)
 	p.check(tokenEnd)
-	return p.f, nil
+	return p.f
 }
 
 func (p *parser) enter() {

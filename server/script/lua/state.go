@@ -76,7 +76,7 @@ func (s *State) Clean() bool {
 	s.one[0] = Nil
 	s.ids = s.keptIDs
 	t := s.main
-	t.depth = 0
+	t.depth, t.nativeStack = 0, 0
 	for _, fr := range t.frames {
 		*fr = frame{t: t, buf: fr.buf}
 		clear(fr.buf[:cap(fr.buf)])
@@ -228,14 +228,15 @@ func (s *State) reachable() int {
 	m := marker{s: s, epoch: s.epoch}
 	m.value(Of(s.Globals))
 	m.value(s.kept)
-	m.thread(s.main)
+	m.value(Of(s.main))
 	for _, t := range s.others {
-		m.thread(t)
+		m.value(Of(t))
 	}
 	for _, v := range s.many {
 		m.value(v)
 	}
-	for n := 0; len(m.todo) > 0; n++ {
+	n := 0 // steps that this count has cost
+	for ; len(m.todo) > 0; n++ {
 		v := m.todo[len(m.todo)-1]
 		m.todo = m.todo[:len(m.todo)-1]
 		switch r := v.ref.(type) {
@@ -258,12 +259,16 @@ func (s *State) reachable() int {
 			for _, c := range r.up {
 				m.value(Value{ref: c})
 			}
+		case *Thread:
+			m.thread(r)
+			n += len(r.frames)
 		}
 		if n > slice {
 			s.Spend(n)
 			n = 0
 		}
 	}
+	s.Spend(n)
 	return m.bytes
 }
 
@@ -292,6 +297,11 @@ func (m *marker) value(v Value) {
 			r.seen = m.epoch
 			m.todo = append(m.todo, v)
 		}
+	case *Thread:
+		if r.seen != m.epoch {
+			r.seen = m.epoch
+			m.todo = append(m.todo, v)
+		}
 	case *cell:
 		if r.seen != m.epoch {
 			r.seen = m.epoch
@@ -303,24 +313,38 @@ func (m *marker) value(v Value) {
 
 // thread counts the stack of t. What lies above its top is forgotten.
 func (m *marker) thread(t *Thread) {
-	m.bytes += threadBytes + len(t.frames)*frameBytes
+	m.bytes += threadBytes + t.nativeStack + len(t.frames)*frameBytes
 	for i, fr := range t.frames {
-		m.bytes += cap(fr.buf) * valueBytes
+		m.bytes += cap(fr.buf)*valueBytes + fr.stack
 		if i > t.depth+1 { // the first two may hold what is just being returned
-			*fr = frame{t: t, buf: fr.buf}
+			*fr = frame{t: t, buf: fr.buf, stack: fr.stack}
 			clear(fr.buf[:cap(fr.buf)])
 			continue
 		}
 		if fr.fn != nil {
 			m.value(Of(fr.fn))
 		}
-		for _, list := range [][]Value{fr.regs, fr.va, fr.out} {
-			for _, v := range list {
-				m.value(v)
-			}
+		for _, v := range fr.regs {
+			m.value(v)
+		}
+		m.lists(fr.va, fr.out)
+	}
+	m.lists(t.tail)
+	if co := t.co; co != nil {
+		m.value(co.fn)
+		m.lists(co.in, co.out)
+		if co.err != nil {
+			m.value(co.err.Value)
 		}
 	}
-	for _, v := range t.tail {
-		m.value(v)
+}
+
+// lists counts arguments or results, and their values.
+func (m *marker) lists(lists ...[]Value) {
+	for _, list := range lists {
+		m.bytes += len(list) * valueBytes
+		for _, v := range list {
+			m.value(v)
+		}
 	}
 }

@@ -74,7 +74,7 @@ var stringLibrary = map[string]Native{
 	"gfind":  nil, // stringTable sets it
 	"gmatch": func(t *Thread, args []Value) []Value {
 		src, pat, from := t.TextArg(args, 1), t.TextArg(args, 2), 0
-		return t.One(Of(t.NewFunction(func(t *Thread, args []Value) []Value {
+		return t.One(t.closure(func(t *Thread, args []Value) []Value {
 			m := matcher{pattern: t.pattern(pat), t: t, src: src, from: from} // ^ is a literal here
 			found := m.next()
 			if from = m.from; !found {
@@ -82,7 +82,7 @@ var stringLibrary = map[string]Native{
 			}
 			t.many = m.values(t.many[:0])
 			return t.many
-		})))
+		}, args[:2]...))
 	},
 	"gsub": gsub,
 	"len":  func(t *Thread, args []Value) []Value { return t.One(Number(float64(len(t.TextArg(args, 1))))) },

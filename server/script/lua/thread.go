@@ -3,6 +3,7 @@ package lua
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"unsafe"
 )
@@ -32,6 +33,15 @@ func (s *State) NewFunction(f Native) *Function {
 	return &Function{native: f, id: s.ids}
 }
 
+// closure makes a Go function that captures values, which count as memory while it can be reached.
+func (s *State) closure(f Native, captured ...Value) Value {
+	fn := s.NewFunction(f)
+	for _, v := range captured {
+		fn.up = append(fn.up, s.cell(v).ref.(*cell))
+	}
+	return Of(fn)
+}
+
 // Thread is a stack of calls: that of the run, or a coroutine.
 type Thread struct {
 	*State
@@ -39,6 +49,10 @@ type Thread struct {
 	depth  int // of frames that are in use
 	tail   []Value
 	co     *coroutine // nil for that of the run
+
+	nativeStack int    // see Recurse
+	unwinding   bool   // a panic that Catch does not stop is under way
+	seen        uint32 // see marker
 }
 
 // frame is one call under way.
@@ -51,6 +65,8 @@ type frame struct {
 	next Value   // the function of a tail call, whose arguments are in out
 	site *site   // where it is
 	buf  []Value // behind regs
+
+	stack int // the largest proto.stack of this run
 }
 
 // site is a place in a source, and what stands there.
@@ -127,6 +143,7 @@ func (t *Thread) push(f *Function) *frame {
 	if t.depth == len(t.frames) {
 		if t.depth >= maxDepth {
 			t.depth--
+			t.Spend(maxDepth) // a script that catches this error and recurses again must not take long to run out of steps
 			t.Throw(t.String(t.where(0) + "stack overflow"))
 		}
 		t.Alloc(frameBytes)
@@ -143,6 +160,10 @@ func (fr *frame) enter(p *proto, args []Value) {
 	if cap(fr.buf) < p.slots {
 		fr.t.Alloc(p.slots * valueBytes)
 		fr.buf = make([]Value, p.slots+8)
+	}
+	if p.stack > fr.stack {
+		fr.t.Alloc(p.stack - fr.stack)
+		fr.stack = p.stack
 	}
 	regs := fr.buf[:p.slots]
 	n := copy(regs[:len(p.params)], args)
@@ -215,6 +236,7 @@ func (t *Thread) call(fv Value, args []Value) []Value {
 	fr := t.push(f)
 	if f.native != nil {
 		t.Spend(4)
+		fr.va = args // to count them
 		out := f.native(t, args)
 		t.depth--
 		return out
@@ -237,7 +259,7 @@ func (t *Thread) call(fv Value, args []Value) []Value {
 		t.tail = append(t.tail[:0], args2...)
 		args = t.tail
 		if f.proto.vararg {
-			args = append([]Value(nil), args...)
+			args = t.clone(args)
 		}
 		fr.fn, fr.site = f, nil
 	}
@@ -246,6 +268,7 @@ func (t *Thread) call(fv Value, args []Value) []Value {
 // callable finds the function that is called in the place of v.
 func (t *Thread) callable(v Value, args []Value) (*Function, []Value) {
 	if f := t.meta(v, metaCall).Function(); f != nil {
+		t.Alloc(len(args) * valueBytes)
 		return f, append([]Value{v}, args...)
 	}
 	if i := t.depth - 1; i >= 0 && t.frames[i].fn.native == nil && t.frames[i].site != nil {
@@ -253,6 +276,12 @@ func (t *Thread) callable(v Value, args []Value) (*Function, []Value) {
 	}
 	t.Throw(t.String("attempt to call a " + v.Type() + " value"))
 	return nil, nil
+}
+
+// clone returns a copy of list, whose memory is charged.
+func (s *State) clone(list []Value) []Value {
+	s.Alloc(len(list) * valueBytes)
+	return slices.Clone(list)
 }
 
 func first(list []Value) Value {
@@ -290,10 +319,15 @@ func (s *State) Prepend(v Value, list []Value) []Value {
 // Catch runs f and returns the error that it raised, or nil. The end of a run passes.
 func (t *Thread) Catch(f func()) (e *Error) {
 	depth, threads := t.depth, t.State.depth
+	t.unwinding = false
 	defer func() {
+		if t.unwinding { // recovering and panicking again at each level would take quadratic time
+			return
+		}
 		if r := recover(); r != nil {
 			var ok bool
 			if e, ok = r.(*Error); !ok {
+				t.unwinding = true
 				panic(r)
 			}
 			t.depth, t.State.depth = depth, threads
