@@ -19,11 +19,12 @@ import (
 // Each folder of testdata holds what one node of that release wrote: its data directory, a backup, a directory
 // restored from that, a dump, and from ad1a160 on a log archive.
 // Keys of every type, a user and a script exist twice: named "snapshot" in the snapshot, and "log" only in the log.
-// The log of ad1a160 also holds writes and a transaction that a full node refused, and evictions.
+// From ad1a160 on, the log also holds writes and a transaction that a full node refused, and evictions.
 func TestDataOfTheReleaseOpensWhole(t *testing.T) {
 	parallel(t)
 	for _, file := range strings.Fields(`dac477c/data.tar.gz dac477c/restored.tar.gz dac477c/backup.rkvbackup
-		ad1a160/data.tar.gz ad1a160/restored.tar.gz ad1a160/backup.rkvbackup ad1a160/archive`) {
+		ad1a160/data.tar.gz ad1a160/restored.tar.gz ad1a160/backup.rkvbackup ad1a160/archive
+		d69405c/data.tar.gz d69405c/restored.tar.gz d69405c/backup.rkvbackup d69405c/archive`) {
 		t.Run(file, func(t *testing.T) {
 			path := filepath.Join("testdata", file)
 			c := prepare(t, selftest.Options{Voters: 1, YAML: patient})

@@ -34,6 +34,7 @@ func leads(t *testing.T, c *selftest.Cluster, n *selftest.Node) {
 func TestRollingUpgrade(t *testing.T) {
 	parallel(t)
 	t.Run(testenv.ReleasedCommit, func(t *testing.T) { rollingUpgrade(t, testenv.ReleasedCommit, testenv.ReleasedLevel) })
+	t.Run("ad1a160", func(t *testing.T) { rollingUpgrade(t, "ad1a160", 5) })
 	t.Run(testenv.Level4Commit, func(t *testing.T) { rollingUpgrade(t, testenv.Level4Commit, 4) })
 }
 
