@@ -26,8 +26,8 @@ func (r *Replica) onChangeMember(ev ChangeMember) {
 	case r.closing:
 		ev.Done(ErrShutdown)
 		return
-	case r.scripts.closed:
-		r.scripts.changes = append(r.scripts.changes, ev)
+	case r.gate.closed:
+		r.gate.deferChange(ev)
 		return
 	}
 	if ev.Moved {
@@ -55,7 +55,7 @@ func (r *Replica) checkName(ev ChangeMember) error {
 	return nil
 }
 
-// proposeChange appends a membership change to the log. The log must be open.
+// proposeChange appends a membership change to the log. The gate must be open.
 func (r *Replica) proposeChange(ev ChangeMember) {
 	id, err := r.core.ChangeMember(ev.ID, ev.Member)
 	if err != nil {

@@ -74,7 +74,11 @@ func (r *Replica) advanceJoins() {
 		j.status = nil
 		return
 	}
-	if r.changes > 0 || r.pauses() {
+	if r.changes > 0 {
+		return
+	}
+	if r.gate.closed {
+		r.gate.deferOwn()
 		return
 	}
 	s := r.core.Status()
@@ -110,7 +114,8 @@ func (r *Replica) advanceJoins() {
 			r.log.Info("automatic join: done, it is a voter", "member", was.Name)
 		}
 	}
-	j.status, r.statusOld = status, true
+	j.status = status
+	r.statusChanged()
 }
 
 func waitToJoin(format string, args ...any) joinStep {

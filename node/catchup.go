@@ -27,8 +27,8 @@ func (r *Replica) noteLeaderCommit(m *raft.Message) {
 }
 
 // leaderCommit returns the highest index known to be committed, and whether a leader has confirmed it recently.
-func (r *Replica) leaderCommit() (commit raft.Index, recent bool) {
-	return max(r.core.Commit(), r.catchUp.commit), r.leads() || r.tick < r.catchUp.validUntil
+func (e *env) leaderCommit() (commit raft.Index, recent bool) {
+	return max(e.core.Commit(), e.catchUp.commit), e.leads() || e.tick < e.catchUp.validUntil
 }
 
 // trackCatchUp advances the rounds and reports whether the node has caught up. inTouch is raft.Status.Ready.

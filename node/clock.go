@@ -126,10 +126,12 @@ func (r *Replica) clockReady() bool {
 	return r.clock.readable() && (r.clock.running || r.startClock())
 }
 
-// awaitClock holds a leader's proposals back if its clock is not ready, and reports that. lookAtScripts releases them.
+// awaitClock closes a leader's gate if its clock is not ready, and reports that. Replica.lookAtScripts opens it again.
 func (r *Replica) awaitClock() bool {
 	wait := r.leads() && !(r.clock.readable() && r.clock.running)
-	r.scripts.closed = r.scripts.closed || wait
+	if wait {
+		r.gate.close()
+	}
 	return wait
 }
 

@@ -73,8 +73,7 @@ func (r *Replica) sendClock(to raft.NodeID, boot uint64, p clockReading) {
 		return
 	}
 	p.running, p.wall, p.now, p.base = c.running, c.wall(), max(c.now, c.base), c.base
-	r.serve.token++
-	_, _ = r.d.SendPacket(to, r.serve.token, appendClock(appendPacket(nil, packetClock, boot), p)) // requests are periodic
+	r.sendControl(to, appendClock(appendPacket(nil, packetClock, boot), p))
 }
 
 func (r *Replica) onClock(from raft.NodeID, boot uint64, d *packetReader) {

@@ -94,14 +94,12 @@ func (r *Replica) isVerify(e *raft.Entry) bool {
 // applied since the last one. It is called every lookTicks.
 func (r *Replica) proposeVerify() {
 	c := &r.compare
-	if r.cfg.VerifyTicks == 0 || len(r.cfg.Verify) == 0 || !r.leads() || r.closing || r.tick < c.next || r.applied <= max(c.last, c.proposed) || r.pauses() {
+	if r.cfg.VerifyTicks == 0 || len(r.cfg.Verify) == 0 || r.tick < c.next || r.applied <= max(c.last, c.proposed) {
 		return
 	}
-	id, err := r.core.Propose(r.cfg.Verify, r.clock.now)
-	if err != nil {
-		return // busy, or about to lead no more: later
+	if index, ok := r.proposeOwn(r.clock.now, func() []byte { return r.cfg.Verify }); ok {
+		c.proposed, c.next = index, r.tick+uint64(r.cfg.VerifyTicks)
 	}
-	c.proposed, c.next = id.Index, r.tick+uint64(r.cfg.VerifyTicks)
 }
 
 // onVerified tells the others the own state at an entry, and judges it.
@@ -113,8 +111,7 @@ func (r *Replica) onVerified(own report) {
 	b := appendReport(appendPacket(nil, packetReport, r.cfg.Raft.Boot), own)
 	for _, m := range r.core.Status().Committed.Members {
 		if m.ID != own.from {
-			r.serve.token++
-			_, _ = r.d.SendPacket(m.ID, r.serve.token, b) // one that is out of reach hears of the next one
+			r.sendControl(m.ID, b)
 		}
 	}
 	r.noteReport(own)
@@ -195,7 +192,7 @@ func (r *Replica) judge(p *point, final bool) {
 		}
 	}
 	r.metrics.Differ.Store(int64(len(r.compare.differ)))
-	r.statusOld = true
+	r.statusChanged()
 }
 
 // tellDiffers notes whether the state of another node is like the own one, and

@@ -300,45 +300,6 @@ func (r *Replica) expireForwards() {
 	})
 }
 
-func (r *Replica) onPacket(ev Packet) {
-	d := packetReader{b: ev.Bytes}
-	kind, boot := d.header()
-	switch kind {
-	case packetForward:
-		r.onForward(ev, boot, &d)
-	case packetReadAsk:
-		r.onReadAsk(ev, boot, 0, &d)
-	case packetVouchedAsk:
-		r.onReadAsk(ev, boot, raft.Term(d.uvarint()), &d)
-	case packetReplies:
-		if boot == r.fwd.boot {
-			r.onReplies(ev.From, &d)
-		}
-	case packetReadTell:
-		if boot == r.fwd.boot {
-			r.onReadTell(ev.From, &d)
-		}
-	case packetClock:
-		r.onClock(ev.From, boot, &d)
-	case packetHealth:
-		r.onHealth(ev.From, &d)
-	case packetProbe:
-		r.onProbe(ev.From, boot, &d)
-	case packetProbeReply:
-		if boot == r.fwd.boot {
-			r.onProbeReply(ev.From, &d)
-		}
-	case packetReport:
-		r.onReport(ev.From, &d)
-	default:
-		d.fault("unknown kind")
-	}
-	if d.err != nil {
-		r.metrics.Malformed.Add(1)
-		r.log.Warn("a packet could not be read", "from", ev.From.String(), "error", d.err)
-	}
-}
-
 // onReplies takes the leader's answers to forwards.
 func (r *Replica) onReplies(from raft.NodeID, d *packetReader) {
 	var replies []Reply

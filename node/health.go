@@ -76,12 +76,6 @@ func (r *Replica) noteRoundTrip(id raft.NodeID, sample time.Duration) {
 	}
 }
 
-// elections returns n election timeouts in ticks.
-func (r *Replica) elections(n uint64) uint64 { return n * uint64(r.cfg.Raft.ElectionTicks) }
-
-// ticks returns d in ticks.
-func (r *Replica) ticks(d time.Duration) uint64 { return uint64(d / r.cfg.Tick) }
-
 // answers reports whether a member was heard within an election timeout.
 func (r *Replica) answers(id raft.NodeID) bool {
 	p := r.peer(id)
@@ -119,9 +113,8 @@ func (r *Replica) reportHealth(s raft.Status) {
 	if r.tick < h.yieldsTo || !r.reachesQuorum(s.Config) {
 		priority = 0
 	}
-	r.serve.token++
 	b := append(appendPacket(nil, packetHealth, r.cfg.Raft.Boot), good)
-	_, _ = r.d.SendPacket(s.Leader, r.serve.token, binary.AppendUvarint(b, uint64(priority))) // reports are periodic
+	r.sendControl(s.Leader, binary.AppendUvarint(b, uint64(priority)))
 }
 
 // reachesQuorum reports whether enough voters answer this node's clock requests for it to win an election.

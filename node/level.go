@@ -30,26 +30,28 @@ func (r *Replica) noteLevel(n uint32, before raft.Index) {
 			r.log.Info("the cluster version was raised", "from", was, "to", n)
 		}
 	}
-	if learnt := before < r.level.known && r.applied >= r.level.known; (learnt || was != n) && !r.scripts.closed {
-		r.openLog()
+	if learnt := before < r.level.known && r.applied >= r.level.known; (learnt || was != n) && !r.gate.closed {
+		r.openGate()
 	}
 }
 
 // proposeLevel raises the level once the binary of every member knows more. It is
 // called every lookTicks, and when somebody waits for it.
 func (r *Replica) proposeLevel() {
-	if r.cfg.Level == nil || !r.leads() || r.closing || r.level.inForce == 0 || r.cfg.MaxLevel <= r.level.inForce || r.level.proposed > r.applied || r.pauses() {
+	if r.cfg.Level == nil || r.level.inForce == 0 || r.cfg.MaxLevel <= r.level.inForce || r.level.proposed > r.applied {
 		return
 	}
-	next := r.nextLevel()
-	if next <= r.level.inForce {
+	var next uint32
+	index, ok := r.proposeOwn(r.clock.now, func() []byte {
+		if next = r.nextLevel(); next <= r.level.inForce {
+			return nil
+		}
+		return r.cfg.Level(next)
+	})
+	if !ok {
 		return
 	}
-	id, err := r.core.Propose(r.cfg.Level(next), r.clock.now)
-	if err != nil {
-		return // busy: later
-	}
-	r.level.proposed = id.Index
+	r.level.proposed = index
 	r.log.Info("every member supports a newer cluster version; proposing it", "level", next)
 }
 

@@ -187,7 +187,7 @@ func (r *Replica) propose(c *Conn, o *op, want mode) bool {
 	case r.isScript(o.req.Data):
 		r.queueScript(c, want)
 		return true
-	case r.scripts.closed:
+	case r.gate.closed:
 		r.batcher.onReturn(&l.batching)
 		return false
 	}

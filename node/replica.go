@@ -1,9 +1,7 @@
 package node
 
 import (
-	"log/slog"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/raft"
@@ -14,44 +12,32 @@ import (
 // owner calls Handle for each event and Flush after a batch of them, from one
 // goroutine, and gives it a Driver whose calls return at once.
 type Replica struct {
-	cfg     Config
-	core    core
-	d       Driver
-	log     *slog.Logger
-	metrics *Metrics
+	env
 
-	tick  uint64
 	now   time.Duration // by the owner's clock, at the beginning of this turn
 	clock logClock
 	walls wallClocks
-	soft  raft.Soft
 
 	// The disk.
-	writing    []uint64 // seqs of the writes under way
-	batcher    batcher
-	commits    commits
-	wrote      uint64 // highest seq on disk
-	space      Space
-	free       FreeSpace
-	freeAt     uint64 // Metrics.WriteBytes when free was reported
-	long       longLog
-	fencedFor  uint64 // highest seq that a peer heard and this disk doesn't know
-	dropped    uint64 // raft.Durable.Dropped
-	resumed    uint64 // raft.Durable.Seq after a dropped write; else 0
-	forgiven   uint64 // up to here what peers heard is explained by the one write that a fenced disk forgot
-	membership raft.Configuration
+	writing   []uint64 // seqs of the writes under way
+	batcher   batcher
+	commits   commits
+	wrote     uint64 // highest seq on disk
+	free      FreeSpace
+	freeAt    uint64 // Metrics.WriteBytes when free was reported
+	long      longLog
+	fencedFor uint64 // highest seq that a peer heard and this disk doesn't know
+	dropped   uint64 // raft.Durable.Dropped
+	resumed   uint64 // raft.Durable.Seq after a dropped write; else 0
+	forgiven  uint64 // up to here what peers heard is explained by the one write that a fenced disk forgot
 
 	// The applier.
-	job         *Job // gathers until it is handed over
-	jobs        int  // at the applier
-	spare       []*Job
-	appliedAt   uint64     // tick at which the applier began its current job
-	handed      raft.Index // last entry in a job
-	handedTerm  raft.Term  // of that entry; 0 before the first one
-	applied     raft.Index
-	hash        [16]byte  // of the state at applied
-	deadline    raft.Time // of the machine
-	hasDeadline bool
+	job        *Job // gathers until it is handed over
+	jobs       int  // at the applier
+	spare      []*Job
+	appliedAt  uint64    // tick at which the applier began its current job
+	handedTerm raft.Term // of that entry; 0 before the first one
+	hash       [16]byte  // of the state at applied
 
 	// Requests.
 	tickets  tickets
@@ -80,7 +66,6 @@ type Replica struct {
 
 	timeEntry timeEntry
 	compare   compare
-	level     level
 	snap      snapshots
 	fetch     fetching
 	peers     []peer
@@ -88,17 +73,11 @@ type Replica struct {
 	join      autoJoin
 	transfers []transfer
 	changes   int // membership changes that are proposed and not settled
-	closing   bool
 	drained   func()
 	bootAt    raft.Index // commit at start, or what a fetched state must reach: below it the state is older than what was shown before
 	wasReady  bool       // the state has reached bootAt under a leader: stale reads are served
-	catchUp   catchUp
-	isReady   atomic.Bool
-	absurdAt  uint64 // tick from which a message with an absurd term is told of again
-	inTouch   uint64 // tick at which this node last led, or heard a leader
-	ledSince  uint64 // tick at which term or leader changed last
-	statusOld bool   // something changed that Status tells
-
+	absurdAt  uint64     // tick from which a message with an absurd term is told of again
+	inTouch   uint64     // tick at which this node last led, or heard a leader
 }
 
 // NewReplica makes the replica of a node from what its disk holds. The machine
@@ -112,13 +91,13 @@ func NewReplica(cfg Config, durable raft.Durable, d Driver, m *Metrics, tick []b
 		return nil, err
 	}
 	r := &Replica{
-		cfg: cfg, core: newCore(protocol, cfg.TraceEvents, cfg.TraceBytes), d: d, metrics: m,
-		log:      cfg.Logger,
+		env: env{
+			cfg: cfg, core: newCore(protocol, cfg.TraceEvents, cfg.TraceBytes), d: d, log: cfg.Logger, metrics: m,
+			handed: durable.Snapshot.Last.Index, applied: durable.Snapshot.Last.Index, controlToken: firstControlToken,
+		},
 		clock:    logClock{maxStep: cfg.Tick * time.Duration(cfg.Raft.ElectionTicks)},
 		wrote:    durable.Seq,
 		job:      &Job{},
-		handed:   durable.Snapshot.Last.Index,
-		applied:  durable.Snapshot.Last.Index,
 		hash:     durable.Snapshot.Hash,
 		dropped:  durable.Dropped,
 		bootAt:   max(durable.State.Commit, durable.Refetch),
@@ -213,6 +192,46 @@ func (r *Replica) Handle(ev Event) {
 	}
 }
 
+// onPacket passes a packet of another node to its handler.
+func (r *Replica) onPacket(ev Packet) {
+	d := packetReader{b: ev.Bytes}
+	kind, boot := d.header()
+	switch kind {
+	case packetForward:
+		r.onForward(ev, boot, &d)
+	case packetReadAsk:
+		r.onReadAsk(ev, boot, 0, &d)
+	case packetVouchedAsk:
+		r.onReadAsk(ev, boot, raft.Term(d.uvarint()), &d)
+	case packetReplies:
+		if boot == r.fwd.boot {
+			r.onReplies(ev.From, &d)
+		}
+	case packetReadTell:
+		if boot == r.fwd.boot {
+			r.onReadTell(ev.From, &d)
+		}
+	case packetClock:
+		r.onClock(ev.From, boot, &d)
+	case packetHealth:
+		r.onHealth(ev.From, &d)
+	case packetProbe:
+		r.onProbe(ev.From, boot, &d)
+	case packetProbeReply:
+		if boot == r.fwd.boot {
+			r.onProbeReply(ev.From, &d)
+		}
+	case packetReport:
+		r.onReport(ev.From, &d)
+	default:
+		d.fault("unknown kind")
+	}
+	if d.err != nil {
+		r.metrics.Malformed.Add(1)
+		r.log.Warn("a packet could not be read", "from", ev.From.String(), "error", d.err)
+	}
+}
+
 // Flush does everything that the events since the last Flush call for: the
 // network first, then the disk, so that both work at once.
 func (r *Replica) Flush() {
@@ -225,7 +244,7 @@ func (r *Replica) Flush() {
 		room := raft.Room{
 			Write:   len(r.writing) < r.cfg.Raft.MaxWrites,
 			Install: r.fetch.room(r.tick),
-			Hold:    !r.scripts.closed && r.holdsBatch(),
+			Hold:    !r.gate.closed && r.holdsBatch(),
 		}
 		if r.jobs < r.cfg.MaxJobs && len(r.job.entries) == 0 {
 			room.Apply = r.cfg.ApplyBytes
@@ -309,8 +328,6 @@ func (r *Replica) onSoft(s raft.Soft) {
 	r.statusOld = true
 	r.markStalled()
 }
-
-func (r *Replica) leads() bool { return r.soft.Role == raft.Leader }
 
 func (r *Replica) onReceived(ms []raft.Message) {
 	for i := range ms {

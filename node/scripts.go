@@ -12,7 +12,7 @@ import (
 // scripts is the queue of scripts at the leader. What a script does rests on what it
 // saw, so nothing may come in between:
 //
-//	open ──a script waits──> closed: nothing new is proposed
+//	open ──a script waits──> closed: the gate admits no proposal
 //	                           │ all that was proposed is applied
 //	                           v
 //	                         running, over a view of the state: the applier does it
@@ -30,14 +30,8 @@ import (
 type scripts struct {
 	waiting []*op  // taken from their lanes and forwards, each in its order
 	turn    uint64 // of the scripts that come now
-	closed  bool
 	running *scriptRun
 	done    []scriptDone // changed nothing, and wait until what they saw is applied; ascending
-
-	// What came while it was closed, to be proposed when it opens.
-	forwards []*served
-	changes  []ChangeMember
-	own      bool // entries of this node's own
 }
 
 // turns is what a connection or a forward has among the scripts.
@@ -88,20 +82,14 @@ func (r *Replica) isScript(cmd []byte) bool {
 	return r.cfg.Scripts != nil && r.cfg.Scripts.IsScript(cmd)
 }
 
-// pauses tells whether an entry of this node's own must wait. It is asked for again then.
-func (r *Replica) pauses() bool {
-	r.scripts.own = r.scripts.own || r.scripts.closed
-	return r.scripts.closed
-}
-
 // joinsScripts tells whether a request may start while scripts before it on its connection are not proposed.
 func (r *Replica) joinsScripts(l *lane, o *op) bool {
 	return r.leads() && o.req.Kind == Write && r.isScript(o.req.Data) && l.scripting.open < maxScripts
 }
 
-// forwardJoinsScripts reports whether a forward may start while the log is closed: it has only scripts, and overtakes no other.
+// forwardJoinsScripts reports whether a forward may start while the gate is closed: it has only scripts, and overtakes no other.
 func (r *Replica) forwardJoinsScripts(f *served) bool {
-	return len(r.scripts.forwards) == 0 && !slices.ContainsFunc(f.cmds, func(cmd []byte) bool { return !r.isScript(r.untagged(cmd)) })
+	return len(r.gate.deferred.forwards) == 0 && !slices.ContainsFunc(f.cmds, func(cmd []byte) bool { return !r.isScript(r.untagged(cmd)) })
 }
 
 // queueScript takes the first waiting request of a connection, a script. Nothing behind it but
@@ -123,13 +111,13 @@ func (r *Replica) lookAtScripts() {
 	if s.running != nil || !r.leads() || !r.clockReady() {
 		return
 	}
-	if len(s.waiting) == 0 || !s.closed && r.quietBytes() > maxQuietBytes {
-		if s.closed {
-			r.openLog()
+	if len(s.waiting) == 0 || !r.gate.closed && r.quietBytes() > maxQuietBytes {
+		if r.gate.closed {
+			r.openGate()
 		}
 		return
 	}
-	s.closed = true
+	r.gate.close()
 	last := r.core.Last()
 	if r.applied != last.Index || r.batcher.awaitsClients(r.now) {
 		return
@@ -158,9 +146,9 @@ func (r *Replica) onScripts(run *scriptRun) {
 	case len(run.ran) == 0 || run.ran[0].Prepare == nil:
 		r.proposeScripts(run)
 	case r.prepareScript(run):
-		return // the log stays closed, or other writes could take the memory that was freed
+		return // the gate stays closed, or other writes could take the memory that was freed
 	}
-	r.openLog()
+	r.openGate()
 }
 
 // prepareScript proposes the command that the first script of a run needs, and reports whether the scripts wait for it.
@@ -340,7 +328,7 @@ func (r *Replica) refuseQuiet(quiet []scriptDone, err error) {
 func (r *Replica) scriptStarted(o *op, saw raft.EntryID) {
 	if f := o.served; f != nil {
 		if f.scripting.open--; f.scripting.open == 0 {
-			r.scripts.forwards = append(r.scripts.forwards, f)
+			r.gate.deferForward(f)
 		}
 		return
 	}
@@ -390,30 +378,6 @@ func (o *op) turns() *turns {
 	return &o.conn.lane.scripting
 }
 
-// openLog lets everything be proposed again, first of all what came meanwhile.
-func (r *Replica) openLog() {
-	s := &r.scripts
-	if r.awaitClock() {
-		return
-	}
-	forwards, changes, own := s.forwards, s.changes, s.own
-	s.forwards, s.changes, s.own, s.closed = nil, nil, false, false
-	r.proposeOffset()
-	for _, f := range forwards {
-		r.proposeForward(f)
-	}
-	for _, ev := range changes {
-		r.onChangeMember(ev)
-	}
-	if own {
-		r.proposeTime()
-		r.proposeVerify()
-		r.proposeLevel()
-		r.advanceJoins()
-	}
-	r.markStalled()
-}
-
 // endScripts gives up the scripts that wait or run. None of them did anything, so their
 // connections may try again.
 func (r *Replica) endScripts(err error) {
@@ -425,7 +389,7 @@ func (r *Replica) endScripts(err error) {
 	}
 	s.waiting, s.running = nil, nil
 	r.refuseScripts(ops, err)
-	r.openLog()
+	r.openGate()
 }
 
 // expireScripts answers those that waited too long. It is called every lookTicks.

@@ -441,8 +441,8 @@ func TestScriptsExpire(t *testing.T) {
 	c.tick(15)
 	late.want("ok y@0")
 	c.wantAll("y@0")
-	if h.r.writes != 0 || h.r.scripts.closed {
-		t.Errorf("%d writes are open, closed %v", h.r.writes, h.r.scripts.closed)
+	if h.r.writes != 0 || h.r.gate.closed {
+		t.Errorf("%d writes are open, closed %v", h.r.writes, h.r.gate.closed)
 	}
 }
 

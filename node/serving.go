@@ -171,8 +171,8 @@ func (r *Replica) onForward(ev Packet, boot uint64, d *packetReader) {
 			f := &served{forwardID: forwardID{ev.From, boot, id}, term: term, left: n, replies: make([]Reply, n), cmds: cmds}
 			f.tagged = n > 0 && len(r.untagged(cmds[0])) < len(cmds[0])
 			r.serve.active[f.forwardID] = true
-			if r.scripts.closed && !r.forwardJoinsScripts(f) {
-				r.scripts.forwards = append(r.scripts.forwards, f)
+			if r.gate.closed && !r.forwardJoinsScripts(f) {
+				r.gate.deferForward(f)
 			} else {
 				r.proposeForward(f)
 			}
@@ -194,7 +194,7 @@ func (r *Replica) proposeForward(f *served) {
 		}
 		if errors.Is(err, ErrLevel) && r.comes(cmd) && r.leads() {
 			r.proposeLevel()
-			r.scripts.forwards = append(r.scripts.forwards, f)
+			r.gate.deferForward(f)
 			return
 		}
 		if err == nil && r.isScript(cmd) && r.leads() {

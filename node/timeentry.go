@@ -26,23 +26,23 @@ const backlogEntries = 4
 
 // proposeTime proposes a time entry if something is due and none is under way.
 func (r *Replica) proposeTime() {
-	t := &r.timeEntry
-	if !r.leads() || r.closing || !r.hasDeadline || r.clock.now < r.deadline || t.last > r.applied || r.pauses() {
+	t, now := &r.timeEntry, r.clock.now
+	if !r.hasDeadline || now < r.deadline || t.last > r.applied {
 		return
 	}
-	count := 1
+	count, command := 1, t.command
 	switch {
 	case r.deadline <= t.at: // the last one left expired keys: continue without a pause
 		count = backlogEntries
 	case r.tick < t.next:
-		return
+		command = nil
 	}
 	for range count {
-		id, err := r.core.Propose(t.command, r.clock.now)
-		if err != nil {
-			return // busy: then there are entries enough that carry the time
+		index, ok := r.proposeOwn(now, func() []byte { return command })
+		if !ok {
+			return // if the log is busy, its entries carry the time
 		}
-		t.last, t.at = id.Index, r.clock.now
+		t.last, t.at = index, now
 		t.next = r.tick + uint64((timePause+r.cfg.Tick-1)/r.cfg.Tick)
 		r.metrics.TimeEntries.Add(1)
 	}

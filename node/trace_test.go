@@ -137,7 +137,7 @@ func TestReplayOfAPanic(t *testing.T) {
 		}()
 		c.Wrote(99)
 	}()
-	r := &Replica{core: c}
+	r := &Replica{env: env{core: c}}
 	b, err := r.Trace("panic", 1)
 	if err != nil {
 		t.Fatal(err)
@@ -332,7 +332,7 @@ func TestShowLeavesTheLogOut(t *testing.T) {
 	if _, err := core.Propose(make([]byte, 16<<20), 1); err != nil {
 		t.Fatal(err)
 	}
-	b, err := (&Replica{core: newCore(core, 20, 1<<20)}).Trace("test", 1)
+	b, err := (&Replica{env: env{core: newCore(core, 20, 1<<20)}}).Trace("test", 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -357,7 +357,7 @@ func TestReplayOfLargeProposals(t *testing.T) {
 	for range 50 {
 		c.note(happening{kind: evPropose, a: 16 << 20})
 	}
-	b, err := (&Replica{core: c}).Trace("claims", 1)
+	b, err := (&Replica{env: env{core: c}}).Trace("claims", 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -383,7 +383,7 @@ func FuzzReadTrace(f *testing.F) {
 	}
 	_, _ = c.ChangeMember(2, &raft.Member{ID: 2, Name: "x"})
 	c.Installed(raft.SnapshotMeta{})
-	b, err := (&Replica{core: c}).Trace("fuzz", 1)
+	b, err := (&Replica{env: env{core: c}}).Trace("fuzz", 1)
 	if err != nil {
 		f.Fatal(err)
 	}

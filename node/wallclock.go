@@ -143,24 +143,26 @@ func (r *Replica) hasOffset() bool { return r.exchangesClocks() && r.level.inFor
 // proposeOffset corrects a lasting error of cluster time. Log time is not affected, so no TTL changes.
 func (r *Replica) proposeOffset() {
 	w := &r.walls
-	if w.wrongFor < offsetDelay || !r.hasOffset() || !r.correctsClock() || r.closing || r.pauses() {
+	if w.wrongFor < offsetDelay || !r.hasOffset() || !r.correctsClock() {
 		return
 	}
-	behind := r.clockError()
-	if behind.Abs() <= MaxClockSkew {
+	var offset time.Duration
+	index, ok := r.proposeOwn(r.clock.now, func() []byte {
+		behind := r.clockError()
+		if behind.Abs() <= MaxClockSkew {
+			return nil
+		}
+		if offset = (w.offset + behind).Round(time.Millisecond); offset.Abs() < zeroOffset {
+			offset = 0
+		}
+		return r.cfg.ClockOffset(raft.Time(offset))
+	})
+	if !ok {
 		return
 	}
-	offset := (w.offset + behind).Round(time.Millisecond)
-	if offset.Abs() < zeroOffset {
-		offset = 0
-	}
-	id, err := r.core.Propose(r.cfg.ClockOffset(raft.Time(offset)), r.clock.now)
-	if err != nil {
-		return // the next tick retries
-	}
-	w.proposed, w.wrongFor = id.Index, 0
+	w.proposed, w.wrongFor = index, 0
 	r.log.Warn("stepping cluster time to match the clocks of a majority; keys keep their remaining TTL",
-		"step", (offset - w.offset).String(), "offset", offset.String(), "index", uint64(id.Index))
+		"step", (offset - w.offset).String(), "offset", offset.String(), "index", uint64(index))
 }
 
 // clockSkew returns how far a member's wall clock is at least ahead of (positive) or behind the

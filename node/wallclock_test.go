@@ -331,7 +331,7 @@ func TestOffsetWaitsForScripts(t *testing.T) {
 	c.pass(time.Second)
 	r := c.host(1).r
 	last := r.core.Last()
-	r.scripts.closed, r.scripts.running = true, &scriptRun{}
+	r.gate.closed, r.scripts.running = true, &scriptRun{}
 	c.stepAll(year)
 	c.pass(5 * time.Second)
 	if r.core.Last() != last {
