@@ -67,55 +67,60 @@ type joinStep struct {
 	member *raft.Member // nil: remove it
 }
 
+func (ms *members) setRoster(roster Roster) { ms.join.roster = roster }
+
+// joining returns the status of the nodes that are joining.
+func (ms *members) joining() []JoinStatus { return ms.join.status }
+
 // advanceJoins proposes the next change that the roster calls for, if there is one.
-func (r *Replica) advanceJoins() {
-	j := &r.join
-	if !r.leads() || r.closing || len(j.roster.Voters) == 0 {
+func (ms *members) advanceJoins() {
+	j := &ms.join
+	if !ms.leads() || ms.closing || len(j.roster.Voters) == 0 {
 		j.status = nil
 		return
 	}
-	if r.changes > 0 {
+	if ms.changes > 0 {
 		return
 	}
-	if r.gate.closed {
-		r.gate.deferOwn()
+	if ms.gate.closed {
+		ms.gate.deferOwn()
 		return
 	}
-	s := r.core.Status()
-	r.trackPeers(s.Config)
+	s := ms.core.Status()
+	ms.trackPeers(s.Config)
 	var status []JoinStatus
 	for _, name := range j.roster.Voters {
-		step := r.nextJoinStep(s, name)
+		step := ms.nextJoinStep(s, name)
 		if step.Step == "" {
 			continue
 		}
-		if step.id != raft.None && r.changes > 0 {
+		if step.id != raft.None && ms.changes > 0 {
 			step = waitToJoin("waiting for another membership change")
 		} else if step.id != raft.None {
-			if err := r.core.CheckChange(step.id, step.member); err != nil {
+			if err := ms.core.CheckChange(step.id, step.member); err != nil {
 				step = waitToJoin("waiting: %v", err)
 			} else {
-				r.proposeChange(ChangeMember{ID: step.id, Member: step.member, Done: func(error) {}}) // the next look sees the result
+				ms.proposeChange(ChangeMember{ID: step.id, Member: step.member, Done: func(error) {}}) // the next call sees the result
 			}
 		}
 		step.Name = name
 		status = append(status, step.JoinStatus)
 		if !slices.Contains(j.status, step.JoinStatus) {
-			log := r.log.Info
+			log := ms.log.Info
 			if step.Blocked {
-				log = r.log.Warn
+				log = ms.log.Warn
 			}
 			log("automatic join: "+step.Step, "member", name)
 		}
 	}
 	for _, was := range j.status {
-		isName := func(m raft.Member) bool { return m.Name == was.Name && !m.Learner && r.answers(m.ID) }
+		isName := func(m raft.Member) bool { return m.Name == was.Name && !m.Learner && ms.answers(m.ID) }
 		if !slices.ContainsFunc(status, func(s JoinStatus) bool { return s.Name == was.Name }) && slices.ContainsFunc(s.Committed.Members, isName) {
-			r.log.Info("automatic join: done, it is a voter", "member", was.Name)
+			ms.log.Info("automatic join: done, it is a voter", "member", was.Name)
 		}
 	}
 	j.status = status
-	r.statusChanged()
+	ms.statusChanged()
 }
 
 func waitToJoin(format string, args ...any) joinStep {
@@ -135,10 +140,10 @@ func changeToJoin(id raft.NodeID, m *raft.Member, format string, args ...any) jo
 }
 
 // nextJoinStep decides what to do about one name. It changes nothing, and returns the zero value if nothing is to do.
-func (r *Replica) nextJoinStep(s raft.Status, name string) joinStep {
+func (ms *members) nextJoinStep(s raft.Status, name string) joinStep {
 	voter, learner := holders(s.Config, name)
 	var newcomer *raft.Member
-	for _, m := range r.join.roster.Empty {
+	for _, m := range ms.join.roster.Empty {
 		if _, member := s.Config.Find(m.ID); m.Name == name && !member {
 			m.Learner = true
 			newcomer = &m
@@ -147,29 +152,29 @@ func (r *Replica) nextJoinStep(s raft.Status, name string) joinStep {
 	switch {
 	case learner == nil && newcomer == nil:
 		return joinStep{}
-	case r.cfg.HealthLevel == 0 || r.level.inForce < r.cfg.HealthLevel:
-		return blockJoin("it needs cluster version %d; upgrade all nodes, or use raftkv member", r.cfg.HealthLevel)
+	case ms.cfg.HealthLevel == 0 || ms.level.inForce < ms.cfg.HealthLevel:
+		return blockJoin("it needs cluster version %d; upgrade all nodes, or use raftkv member", ms.cfg.HealthLevel)
 	case learner == nil:
-		return r.admit(s, *newcomer, voter)
-	case voter != nil && r.answers(voter.ID) && r.silent(learner.ID):
+		return ms.admit(s, *newcomer, voter)
+	case voter != nil && ms.answers(voter.ID) && ms.silent(learner.ID):
 		return changeToJoin(learner.ID, nil, "removing the silent learner %v, because the voter %v is back", learner.ID, voter.ID)
-	case newcomer != nil && r.silent(learner.ID):
-		if step, waits := r.rejoinBackoff(name); waits {
+	case newcomer != nil && ms.silent(learner.ID):
+		if step, waits := ms.rejoinBackoff(name); waits {
 			return step
 		}
 		return changeToJoin(learner.ID, nil, "removing the silent learner %v, because an empty node has its name", learner.ID)
-	case r.silent(learner.ID):
+	case ms.silent(learner.ID):
 		return blockJoin("the learner %v does not answer", learner.ID)
-	case voter != nil && r.answers(voter.ID):
+	case voter != nil && ms.answers(voter.ID):
 		return blockJoin("the voter %v is back and keeps its vote; stop the learner %v, which has the same name", voter.ID, learner.ID)
 	case isFull(s, learner.ID):
 		return blockJoin("the learner %v has no disk space or memory for more entries", learner.ID)
-	case !r.promotable(*learner):
+	case !ms.promotable(*learner):
 		return waitToJoin("the learner %v is catching up", learner.ID)
 	case voter == nil:
 		learner.Learner = false
 		return changeToJoin(learner.ID, learner, "promoting the learner %v", learner.ID)
-	case !r.silent(voter.ID):
+	case !ms.silent(voter.ID):
 		return waitToJoin("making sure that the previous node %v is dead", voter.ID)
 	}
 	// Removal comes first: with the dead voter still counted, a promotion would raise the quorum.
@@ -177,23 +182,23 @@ func (r *Replica) nextJoinStep(s raft.Status, name string) joinStep {
 }
 
 // admit decides whether an empty node becomes a learner. voter has its name, or is nil.
-func (r *Replica) admit(s raft.Status, m raft.Member, voter *raft.Member) joinStep {
+func (ms *members) admit(s raft.Status, m raft.Member, voter *raft.Member) joinStep {
 	switch {
 	case s.Config.WasRemoved(m.ID):
 		return blockJoin("its ID %v was removed; empty its data directory", m.ID)
-	case voter != nil && !r.silent(voter.ID):
+	case voter != nil && !ms.silent(voter.ID):
 		return waitToJoin("waiting for the previous node %v to fall silent; if it is still running, stop one of the two", voter.ID)
 	}
-	if step, waits := r.rejoinBackoff(m.Name); waits {
+	if step, waits := ms.rejoinBackoff(m.Name); waits {
 		return step
 	}
 	// The leader feeds one learner at a time, but restoring fault tolerance does not wait for growth.
 	for _, o := range s.Config.Members {
-		if !o.Learner || !slices.Contains(r.join.roster.Voters, o.Name) || r.silent(o.ID) || isFull(s, o.ID) {
+		if !o.Learner || !slices.Contains(ms.join.roster.Voters, o.Name) || ms.silent(o.ID) || isFull(s, o.ID) {
 			continue
 		}
 		replaced, _ := holders(s.Config, o.Name)
-		if replaced == nil && voter == nil || replaced != nil && !r.answers(replaced.ID) {
+		if replaced == nil && voter == nil || replaced != nil && !ms.answers(replaced.ID) {
 			return waitToJoin("waiting for %s to join first", o.Name)
 		}
 	}
@@ -216,15 +221,15 @@ func holders(c raft.Configuration, name string) (voter, learner *raft.Member) {
 
 // silent reports whether this leader has not heard a member for silentElections. Only its own leadership counts:
 // followers do not hear each other.
-func (r *Replica) silent(id raft.NodeID) bool {
-	p := r.peer(id)
-	return id != r.cfg.Raft.ID && r.tick-max(p.heardAt, p.addedAt, r.ledSince) >= r.elections(silentElections)
+func (ms *members) silent(id raft.NodeID) bool {
+	p := ms.peer(id)
+	return id != ms.cfg.Raft.ID && ms.tick-max(p.heardAt, p.addedAt, ms.ledSince) >= ms.elections(silentElections)
 }
 
 // promotable reports whether a learner keeps up, and the core would promote it if its name were free.
-func (r *Replica) promotable(m raft.Member) bool {
+func (ms *members) promotable(m raft.Member) bool {
 	m.Learner, m.Name = false, ""
-	return r.healthy(m.ID) && r.core.CheckChange(m.ID, &m) == nil
+	return ms.healthy(m.ID) && ms.core.CheckChange(m.ID, &m) == nil
 }
 
 func isFull(s raft.Status, id raft.NodeID) bool {
@@ -233,27 +238,27 @@ func isFull(s raft.Status, id raft.NodeID) bool {
 
 // countJoin notes a new learner. Every node counts, so that the backoff survives a change of leader. A node that
 // is catching up sees old changes, which do not count.
-func (r *Replica) countJoin(m raft.Member) {
-	if !r.catchUp.caughtUp || !m.Learner {
+func (ms *members) countJoin(m raft.Member) {
+	if !ms.catchUp.caughtUp || !m.Learner {
 		return
 	}
-	j := &r.join
-	j.joins = slices.DeleteFunc(j.joins, func(c joinCount) bool { return r.tick-c.lastAt > r.ticks(forgetJoins) })
+	j := &ms.join
+	j.joins = slices.DeleteFunc(j.joins, func(c joinCount) bool { return ms.tick-c.lastAt > ms.ticks(forgetJoins) })
 	i := slices.IndexFunc(j.joins, func(c joinCount) bool { return c.name == m.Name })
 	if i < 0 {
 		i, j.joins = len(j.joins), append(j.joins, joinCount{name: m.Name})
 	}
 	j.joins[i].count++
-	j.joins[i].lastAt = r.tick
+	j.joins[i].lastAt = ms.tick
 }
 
 // rejoinBackoff holds back a name that has joined repeatedly: each join costs a snapshot and a removed ID.
-func (r *Replica) rejoinBackoff(name string) (step joinStep, waits bool) {
-	for _, c := range r.join.joins {
+func (ms *members) rejoinBackoff(name string) (step joinStep, waits bool) {
+	for _, c := range ms.join.joins {
 		if c.name != name || c.count < 2 {
 			continue
 		}
-		if pause := min(rejoinPause<<min(c.count-2, 16), maxRejoinPause); r.tick-c.lastAt < r.ticks(pause) {
+		if pause := min(rejoinPause<<min(c.count-2, 16), maxRejoinPause); ms.tick-c.lastAt < ms.ticks(pause) {
 			return blockJoin("it has joined %d times and lost its data again, so it waits until %v after the last join; "+
 				"check that its data directory is on a persistent disk", c.count, pause), true
 		}

@@ -276,7 +276,7 @@ func writeDuringFetch(t *testing.T, dies bool) {
 	for late.fetch == nil {
 		write()
 	}
-	size := h.r.snap.bytes
+	size := h.r.snapshots.save.bytes
 	for i := range uint64(took) {
 		late.events = append(late.events, FetchProgress{Last: late.fetch.Meta.Last, Bytes: 1 + size*i/took})
 		write()

@@ -35,7 +35,7 @@ func (e *env) leaderCommit() (commit raft.Index, recent bool) {
 func (r *Replica) trackCatchUp(inTouch bool) bool {
 	c := &r.catchUp
 	quick := 2 * uint64(r.cfg.Raft.ElectionTicks)
-	if r.fetch.running || r.fetch.restoring || !inTouch && r.tick-r.inTouch > quick {
+	if r.snapshots.installing() || !inTouch && r.tick-r.inTouch > quick {
 		c.goal, c.caughtUp = 0, false
 		return false
 	}
@@ -49,7 +49,7 @@ func (r *Replica) trackCatchUp(inTouch bool) bool {
 		return c.caughtUp
 	}
 	// A new leader's commit index may be too low until it has committed an entry of its own term.
-	current := max(r.handedTerm, r.snap.meta.Last.Term) == r.core.Term()
+	current := max(r.handedTerm, r.snapshots.newest().Last.Term) == r.core.Term()
 	if inTouch && recent && current && (c.goal == 0 || r.applied >= c.goal && r.tick-c.began > quick) {
 		c.goal, c.began = commit, r.tick
 	}

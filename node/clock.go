@@ -6,11 +6,33 @@ import (
 	"github.com/raftkv/raftkv/raft"
 )
 
+// clocks keeps log time on this node, exchanges clock readings with the other members, and lets a leader keep
+// cluster time in agreement with the wall clocks of a majority.
+type clocks struct {
+	*env
+	clock logClock
+	walls wallClocks
+}
+
+func newClocks(e *env) clocks {
+	cl := clocks{env: e, clock: logClock{maxStep: e.cfg.Tick * time.Duration(e.cfg.Raft.ElectionTicks)}}
+	if cl.exchangesClocks() {
+		cl.walls.level = e.cfg.Needs(e.cfg.ClockOffset(0))
+	}
+	return cl
+}
+
+// now returns log time.
+func (cl *clocks) now() raft.Time { return cl.clock.now }
+
+// readable reports whether now is up to date.
+func (cl *clocks) readable() bool { return cl.clock.readable() }
+
 // logClock is the source of log time, which measures TTLs. Every node runs one; the leader stamps entries with it.
 // See docs/decisions/0012-clocks.md.
 //
 // Invariant: now - base is at most the real time since the newest entry was stamped. Log time can therefore
-// lose time but never gain it, whichever node leads next. Only slewing and Replica.startClock add to it.
+// lose time but never gain it, whichever node leads next. Only slewing and clocks.startClock add to it.
 type logClock struct {
 	now  raft.Time
 	base raft.Time // time of the newest entry of this node's log
@@ -95,79 +117,78 @@ func (c *logClock) slew(behind, elapsed time.Duration) {
 
 // followLog restores the invariant after the log has changed. A follower restarts from the time of
 // the newest entry, which also forgets the times of truncated entries.
-func (r *Replica) followLog() {
-	c, last := &r.clock, r.core.LastTime()
+func (cl *clocks) followLog() {
+	c, last := &cl.clock, cl.core.LastTime()
 	if last == c.base {
 		return
 	}
 	c.base = last
-	if r.core.Role() == raft.Leader {
+	if cl.core.Role() == raft.Leader {
 		last = max(last, c.now)
 	}
 	c.set(last)
 }
 
-// beginTurn sets the monotonic time for the events that follow.
-func (r *Replica) beginTurn(now time.Duration) {
-	r.now = now
-	r.clock.turn(now)
-	r.awaitClock()
+// beginTurn advances log time to a monotonic time.
+func (cl *clocks) beginTurn(mono time.Duration) {
+	cl.clock.turn(mono)
+	cl.closeGateUntilReady()
 }
 
-// electClock prepares the clocks for a new leadership.
-func (r *Replica) electClock() {
-	r.walls.proposed, r.walls.wrongFor = 0, 0
-	r.clock.running = r.clock.running && r.exchangesClocks()
-	r.awaitClock()
+// onElected prepares the clocks for a new leadership.
+func (cl *clocks) onElected() {
+	cl.walls.proposed, cl.walls.wrongFor = 0, 0
+	cl.clock.running = cl.clock.running && cl.exchangesClocks()
+	cl.closeGateUntilReady()
 }
 
-// clockReady reports whether the leader may stamp entries. It starts the clock if that is possible now.
-func (r *Replica) clockReady() bool {
-	return r.clock.readable() && (r.clock.running || r.startClock())
+// ready reports whether the leader may stamp entries. It starts the clock if that is possible now.
+func (cl *clocks) ready() bool {
+	return cl.clock.readable() && (cl.clock.running || cl.startClock())
 }
 
-// awaitClock closes a leader's gate if its clock is not ready, and reports that. Replica.lookAtScripts opens it again.
-func (r *Replica) awaitClock() bool {
-	wait := r.leads() && !(r.clock.readable() && r.clock.running)
+// closeGateUntilReady closes a leader's gate if its clock is not ready, and reports that. Replica.lookAtScripts opens it again.
+func (cl *clocks) closeGateUntilReady() bool {
+	wait := cl.leads() && !(cl.clock.readable() && cl.clock.running)
 	if wait {
-		r.gate.close()
+		cl.gate.close()
 	}
 	return wait
 }
 
 // showsExpired reports whether a read at this leader could see keys that expired during a downtime. Reads wait
 // for the entry that expires them, but only for half their timeout: with full disks it may never commit.
-func (r *Replica) showsExpired() bool {
-	switch s := r.clock.started; {
-	case !r.exchangesClocks():
+func (cl *clocks) showsExpired() bool {
+	switch s := cl.clock.started; {
+	case !cl.exchangesClocks():
 		return false
-	case !r.clock.running:
-		return r.hasDeadline || r.applied < r.level.known
+	case !cl.clock.running:
+		return cl.hasDeadline || cl.applied < cl.level.known
 	default:
-		return r.applied <= s.last && r.hasDeadline && r.deadline <= s.at && r.tick-s.tick < uint64(r.cfg.RequestTicks/2)
+		return cl.applied <= s.last && cl.hasDeadline && cl.deadline <= s.at && cl.tick-s.tick < uint64(cl.cfg.RequestTicks/2)
 	}
 }
 
 // startClock adds the downtime to the clock of a leader that found no running clock to continue. This is the only
 // place where wall clocks make log time jump. It reports false while it waits for the offset or for other voters.
-func (r *Replica) startClock() bool {
-	c := &r.clock
-	if r.exchangesClocks() && r.applied < r.level.known {
+func (cl *clocks) startClock() bool {
+	c := &cl.clock
+	if cl.exchangesClocks() && cl.applied < cl.level.known {
 		return false
 	}
-	v := r.pollClocks()
-	patient := r.tick-r.ledSince < uint64(r.cfg.Raft.ElectionTicks)
+	v := cl.pollClocks()
+	patient := cl.tick-cl.ledSince < uint64(cl.cfg.Raft.ElectionTicks)
 	switch {
 	case !v.quorum && v.outdated == 0:
 		return false
 	case patient && (v.awaited > 0 || v.missing > 0 && time.Duration(v.hi-v.lo) > MaxClockSkew):
 		return false
 	}
-	r.followLog()
-	c.set(max(c.now, min(v.lo-raft.Time(r.walls.offset), v.running)))
-	c.running, c.started = true, clockStart{c.now, r.core.Last().Index, r.tick}
-	r.metrics.ClockStarts.Add(1)
-	r.walls.wrongFor = offsetDelay // no client has seen the wrong time yet: correct it before the first write
-	r.askClocks()
+	cl.followLog()
+	c.set(max(c.now, min(v.lo-raft.Time(cl.walls.offset), v.running)))
+	c.running, c.started = true, clockStart{c.now, cl.core.Last().Index, cl.tick}
+	cl.metrics.ClockStarts.Add(1)
+	cl.walls.wrongFor = offsetDelay // no client has seen the wrong time yet: correct it before the first write
+	cl.askClocks()
 	return true
 }

@@ -91,7 +91,7 @@ func TestTimeEntries(t *testing.T) {
 	// Something new is due at every tick.
 	was := h.metrics.TimeEntries.Load()
 	for range 100 {
-		h.r.deadline, h.r.hasDeadline = h.r.clock.now+1, true
+		h.r.deadline, h.r.hasDeadline = h.r.clocks.clock.now+1, true
 		c.tick(1)
 	}
 	if got := h.metrics.TimeEntries.Load() - was; got < 5 || got > 11 {

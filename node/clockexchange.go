@@ -32,15 +32,15 @@ type clockSample struct {
 	roundTrip time.Duration
 }
 
-func (r *Replica) exchangesClocks() bool { return r.cfg.ClockOffset != nil }
+func (cl *clocks) exchangesClocks() bool { return cl.cfg.ClockOffset != nil }
 
-// clockOf returns a member's sample, extrapolated to this turn, if it is fresh.
-func (r *Replica) clockOf(id raft.NodeID) (clockSample, bool) {
-	if id == r.cfg.Raft.ID {
-		return clockSample{clockReading: clockReading{wall: r.clock.wall()}}, true
+// sampleOf returns a member's sample, extrapolated to this turn, if it is fresh.
+func (cl *clocks) sampleOf(id raft.NodeID) (clockSample, bool) {
+	if id == cl.cfg.Raft.ID {
+		return clockSample{clockReading: clockReading{wall: cl.clock.wall()}}, true
 	}
-	for _, s := range r.walls.samples {
-		if age := r.sampleAge(s); s.from == id && age <= clockSampleTTL {
+	for _, s := range cl.walls.samples {
+		if age := cl.sampleAge(s); s.from == id && age <= clockSampleTTL {
 			s.wall += raft.Time(age)
 			s.now += raft.Time(age)
 			return s, true
@@ -49,54 +49,56 @@ func (r *Replica) clockOf(id raft.NodeID) (clockSample, bool) {
 	return clockSample{}, false
 }
 
-func (r *Replica) sampleAge(s clockSample) time.Duration {
-	return r.clock.mono - s.askedAt - s.roundTrip
+func (cl *clocks) sampleAge(s clockSample) time.Duration {
+	return cl.clock.mono - s.askedAt - s.roundTrip
 }
 
 // askClocks sends this node's clocks to all members and requests theirs.
-func (r *Replica) askClocks() {
-	r.walls.askedAt = r.clock.mono
-	for i := range r.membership.Members {
-		r.askClock(r.membership.Members[i].ID)
+func (cl *clocks) askClocks() {
+	cl.walls.askedAt = cl.clock.mono
+	for i := range cl.membership.Members {
+		cl.askClock(cl.membership.Members[i].ID)
 	}
 }
 
-func (r *Replica) askClock(id raft.NodeID) {
-	if r.exchangesClocks() && id != r.cfg.Raft.ID && r.cfg.PeerLevel(id) >= r.walls.level {
-		r.sendClock(id, r.cfg.Raft.Boot, clockReading{askedAt: r.clock.mono})
+func (cl *clocks) askClock(id raft.NodeID) {
+	if cl.exchangesClocks() && id != cl.cfg.Raft.ID && cl.cfg.PeerLevel(id) >= cl.walls.level {
+		cl.sendClock(id, cl.cfg.Raft.Boot, clockReading{askedAt: cl.clock.mono})
 	}
 }
 
-func (r *Replica) sendClock(to raft.NodeID, boot uint64, p clockReading) {
-	c := &r.clock
-	if r.followLog(); !c.readable() {
+func (cl *clocks) sendClock(to raft.NodeID, boot uint64, p clockReading) {
+	c := &cl.clock
+	if cl.followLog(); !c.readable() {
 		return
 	}
 	p.running, p.wall, p.now, p.base = c.running, c.wall(), max(c.now, c.base), c.base
-	r.sendControl(to, appendClock(appendPacket(nil, packetClock, boot), p))
+	cl.sendControl(to, appendClock(appendPacket(nil, packetClock, boot), p))
 }
 
-func (r *Replica) onClock(from raft.NodeID, boot uint64, d *packetReader) {
+// onClock handles a packetClock. If that answers a request of this node, it returns the round-trip time.
+func (cl *clocks) onClock(from raft.NodeID, boot uint64, d *packetReader) (roundTrip time.Duration, measured bool) {
 	p := d.clock()
-	if d.err != nil || !r.clock.readable() {
-		return
+	if d.err != nil || !cl.clock.readable() {
+		return 0, false
 	}
-	r.adoptClock(from, p)
-	switch w := &r.walls; {
+	cl.adoptClock(from, p)
+	switch w := &cl.walls; {
 	case !p.answer:
-		r.sendClock(from, boot, clockReading{answer: true, askedAt: p.askedAt})
-	case boot == r.cfg.Raft.Boot && p.askedAt <= r.clock.mono:
-		w.samples = slices.DeleteFunc(w.samples, func(s clockSample) bool { return s.from == from || r.sampleAge(s) > clockSampleTTL })
-		w.samples = append(w.samples, clockSample{p, from, r.clock.mono - p.askedAt})
-		r.noteRoundTrip(from, r.clock.mono-p.askedAt)
+		cl.sendClock(from, boot, clockReading{answer: true, askedAt: p.askedAt})
+	case boot == cl.cfg.Raft.Boot && p.askedAt <= cl.clock.mono:
+		w.samples = slices.DeleteFunc(w.samples, func(s clockSample) bool { return s.from == from || cl.sampleAge(s) > clockSampleTTL })
+		w.samples = append(w.samples, clockSample{p, from, cl.clock.mono - p.askedAt})
+		return cl.clock.mono - p.askedAt, true
 	}
+	return 0, false
 }
 
 // adoptClock continues another node's running log clock, which carries idle time across restarts and elections.
 // The invariant of logClock transfers only between nodes whose logs end at the same time.
-func (r *Replica) adoptClock(from raft.NodeID, p clockReading) {
-	r.followLog()
-	c, leader := &r.clock, r.core.Leader()
+func (cl *clocks) adoptClock(from raft.NodeID, p clockReading) {
+	cl.followLog()
+	c, leader := &cl.clock, cl.core.Leader()
 	switch {
 	case !p.running:
 	case p.base != c.base:

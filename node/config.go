@@ -135,7 +135,7 @@ type Tuning struct {
 	ApplyBytes int
 
 	// A snapshot is taken when this much was applied since the last one, or up to twice as
-	// many bytes as that has. Zero switches that trigger off. See also Replica.snapshotBytes.
+	// many bytes as that has. Zero switches that trigger off.
 	SnapshotEntries int
 	SnapshotBytes   int
 	// TrailingEntries stay in the log behind a snapshot, so that a follower that

@@ -352,7 +352,7 @@ func (r *Replica) onReadTell(from raft.NodeID, d *packetReader) {
 			continue
 		}
 		a := r.fwd.asks[i]
-		if reason != 0 || r.fetch.restoring {
+		if reason != 0 || r.snapshots.restoring() {
 			r.askAgain(func(x *ask) bool { return x == a })
 			continue
 		}

@@ -53,22 +53,22 @@ func (e *env) proposeOwn(now raft.Time, command func() []byte) (raft.Index, bool
 
 // openGate opens the gate, unless the clock keeps it closed, and retries the proposals that waited.
 func (r *Replica) openGate() {
-	if r.awaitClock() {
+	if r.clocks.closeGateUntilReady() {
 		return
 	}
 	waited := r.gate.open()
-	r.proposeOffset() // first, so that no write sees the wrong time
+	r.clocks.proposeOffset() // first, so that no write sees the wrong time
 	for _, f := range waited.forwards {
 		r.proposeForward(f)
 	}
 	for _, ev := range waited.changes {
-		r.onChangeMember(ev)
+		r.members.onChangeMember(ev)
 	}
 	if waited.own {
 		r.proposeTime()
-		r.proposeVerify()
+		r.verifier.propose()
 		r.proposeLevel()
-		r.advanceJoins()
+		r.members.advanceJoins()
 	}
 	r.markStalled()
 }

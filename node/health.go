@@ -36,38 +36,38 @@ type health struct {
 }
 
 // peer returns the record of a member, or nil.
-func (r *Replica) peer(id raft.NodeID) *peer {
-	for i := range r.peers {
-		if r.peers[i].id == id {
-			return &r.peers[i]
+func (ms *members) peer(id raft.NodeID) *peer {
+	for i := range ms.peers {
+		if ms.peers[i].id == id {
+			return &ms.peers[i]
 		}
 	}
 	return nil
 }
 
 // trackPeers keeps one record per member of c.
-func (r *Replica) trackPeers(c raft.Configuration) {
-	r.peers = slices.DeleteFunc(r.peers, func(p peer) bool {
+func (ms *members) trackPeers(c raft.Configuration) {
+	ms.peers = slices.DeleteFunc(ms.peers, func(p peer) bool {
 		_, ok := c.Find(p.id)
 		return !ok
 	})
 	for _, m := range c.Members {
-		if r.peer(m.ID) == nil {
-			r.peers = append(r.peers, peer{id: m.ID, name: m.Name, addedAt: r.tick})
-			r.countJoin(m)
+		if ms.peer(m.ID) == nil {
+			ms.peers = append(ms.peers, peer{id: m.ID, name: m.Name, addedAt: ms.tick})
+			ms.countJoin(m)
 		}
 	}
 }
 
-func (r *Replica) noteHeard(id raft.NodeID) {
-	if p := r.peer(id); p != nil {
-		p.heardAt = max(r.tick, 1)
+func (ms *members) noteHeard(id raft.NodeID) {
+	if p := ms.peer(id); p != nil {
+		p.heardAt = max(ms.tick, 1)
 	}
 }
 
 // noteRoundTrip follows a faster sample at once and a slower one gradually: queueing only adds to a round trip.
-func (r *Replica) noteRoundTrip(id raft.NodeID, sample time.Duration) {
-	switch p := r.peer(id); {
+func (ms *members) noteRoundTrip(id raft.NodeID, sample time.Duration) {
+	switch p := ms.peer(id); {
 	case p == nil:
 	case p.roundTrip == 0 || sample < p.roundTrip:
 		p.roundTrip = sample
@@ -77,68 +77,76 @@ func (r *Replica) noteRoundTrip(id raft.NodeID, sample time.Duration) {
 }
 
 // answers reports whether a member was heard within an election timeout.
-func (r *Replica) answers(id raft.NodeID) bool {
-	p := r.peer(id)
-	return id == r.cfg.Raft.ID || p != nil && p.heardAt > 0 && r.tick-p.heardAt < r.elections(1)
+func (ms *members) answers(id raft.NodeID) bool {
+	p := ms.peer(id)
+	return id == ms.cfg.Raft.ID || p != nil && p.heardAt > 0 && ms.tick-p.heardAt < ms.elections(1)
 }
 
 // healthy reports whether a member's latest report says that it keeps up with this leader.
-func (r *Replica) healthy(id raft.NodeID) bool {
-	p := r.peer(id)
-	return p != nil && r.tick < p.healthyUntil && r.answers(id)
+func (ms *members) healthy(id raft.NodeID) bool {
+	p := ms.peer(id)
+	return p != nil && ms.tick < p.healthyUntil && ms.answers(id)
 }
 
 // reportHealth sends this node's report to the leader, if the leader has a use for it.
-func (r *Replica) reportHealth(s raft.Status) {
-	h := &r.health
-	if r.tick-h.began >= r.elections(1) {
+func (ms *members) reportHealth(s raft.Status) {
+	h := &ms.health
+	if ms.tick-h.began >= ms.elections(1) {
 		// Readiness alone is not enough: a node applies committed entries before its own disk has them.
-		h.keepsUp = h.goal > 0 && min(r.applied, s.Stable) >= h.goal
-		h.goal, h.began = 0, r.tick
-		if r.isReady.Load() {
-			h.goal, _ = r.leaderCommit()
+		h.keepsUp = h.goal > 0 && min(ms.applied, s.Stable) >= h.goal
+		h.goal, h.began = 0, ms.tick
+		if ms.isReady.Load() {
+			h.goal, _ = ms.leaderCommit()
 		}
 	}
-	if r.cfg.HealthLevel == 0 || r.level.inForce < r.cfg.HealthLevel || r.leads() || s.Leader == raft.None {
+	if ms.cfg.HealthLevel == 0 || ms.level.inForce < ms.cfg.HealthLevel || ms.leads() || s.Leader == raft.None {
 		return
 	}
-	if r.cfg.Priority == 0 && s.Config.IsVoter(s.ID) {
+	if ms.cfg.Priority == 0 && s.Config.IsVoter(s.ID) {
 		return
 	}
 	var good byte
-	if h.keepsUp && r.isReady.Load() && s.Fence == raft.FenceNone && !r.space.Full {
+	if h.keepsUp && ms.isReady.Load() && s.Fence == raft.FenceNone && !ms.space.Full {
 		good = 1
 	}
-	priority := r.cfg.Priority
-	if r.tick < h.yieldsTo || !r.reachesQuorum(s.Config) {
+	priority := ms.cfg.Priority
+	if ms.tick < h.yieldsTo || !ms.reachesQuorum(s.Config) {
 		priority = 0
 	}
-	b := append(appendPacket(nil, packetHealth, r.cfg.Raft.Boot), good)
-	r.sendControl(s.Leader, binary.AppendUvarint(b, uint64(priority)))
+	b := append(appendPacket(nil, packetHealth, ms.cfg.Raft.Boot), good)
+	ms.sendControl(s.Leader, binary.AppendUvarint(b, uint64(priority)))
 }
 
 // reachesQuorum reports whether enough voters answer this node's clock requests for it to win an election.
-func (r *Replica) reachesQuorum(c raft.Configuration) bool {
+func (ms *members) reachesQuorum(c raft.Configuration) bool {
 	voters, reached := c.Voters(), 0
 	for _, id := range voters {
-		if _, ok := r.clockOf(id); ok || !r.exchangesClocks() {
+		if _, ok := ms.clocks.sampleOf(id); ok || !ms.clocks.exchangesClocks() {
 			reached++
 		}
 	}
 	return reached > len(voters)/2
 }
 
-func (r *Replica) onHealth(from raft.NodeID, d *packetReader) {
+func (ms *members) onHealth(from raft.NodeID, d *packetReader) {
 	good, priority := d.byte() == 1, int(min(d.uvarint(), math.MaxInt32))
-	p := r.peer(from)
+	p := ms.peer(from)
 	if d.err != nil || p == nil {
 		return
 	}
-	if r.tick >= p.healthyUntil || priority != p.priority {
-		p.healthySince = r.tick
+	if ms.tick >= p.healthyUntil || priority != p.priority {
+		p.healthySince = ms.tick
 	}
 	p.priority, p.healthyUntil = priority, 0
 	if good {
-		p.healthyUntil = r.tick + r.elections(1) + 2*lookTicks
+		p.healthyUntil = ms.tick + ms.elections(1) + 2*lookTicks
 	}
+}
+
+// roundTrip returns the smoothed round-trip time to a member, or 0 if it does not answer.
+func (ms *members) roundTrip(id raft.NodeID) time.Duration {
+	if _, fresh := ms.clocks.sampleOf(id); fresh && ms.peer(id) != nil {
+		return ms.peer(id).roundTrip
+	}
+	return 0
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/raftkv/raftkv/raft"
@@ -22,12 +23,11 @@ func (r *Replica) onCommitted(entries []raft.Entry) {
 	r.judgeGroups(entries)
 	r.dropQuiet(ErrLostLead, func(d *scriptDone) bool { return judge(d.until, entries) == isReplaced })
 	for i := range entries {
-		r.snap.sinceBytes += len(entries[i].Data) + entryOverhead
 		if r.isVerify(&entries[i]) {
 			r.job.verify = append(r.job.verify, entries[i].Index)
 		}
 	}
-	r.snap.since += len(entries)
+	r.snapshots.onCommitted(entries)
 	if slices.ContainsFunc(entries, func(e raft.Entry) bool { return e.Type == raft.EntryConfig }) {
 		r.tellCommitted(r.core.Status())
 	}
@@ -43,9 +43,6 @@ func (r *Replica) tellCommitted(s raft.Status) {
 	r.statusOld = true
 	r.d.SetMembers(s.Config)
 }
-
-// entryOverhead is what an entry costs in the log beside its data.
-const entryOverhead = 64
 
 func (r *Replica) endTicket(o *op, v verdict) {
 	if v == isReplaced {
@@ -65,7 +62,7 @@ func (r *Replica) handJob() {
 
 func (r *Replica) giveJob() {
 	j := r.job
-	j.logTime = r.clock.now
+	j.logTime = r.clocks.now()
 	if r.jobs == 0 {
 		r.appliedAt = r.tick
 	}
@@ -95,7 +92,7 @@ func (r *Replica) onApplied(j *Job) {
 		assert(false, "the job up to %v came back after one up to %d", j.last, r.applied)
 	}
 	if j.restore != nil {
-		r.fetch.restoring = false
+		r.snapshots.endRestore()
 	}
 	before := r.applied
 	if j.last.Index > r.applied {
@@ -103,7 +100,8 @@ func (r *Replica) onApplied(j *Job) {
 		r.core.Applied(r.applied)
 	}
 	r.deadline, r.hasDeadline = j.deadline, j.hasDeadline
-	r.walls.offset, r.snap.dataBytes = j.clockOffset, j.dataBytes
+	r.clocks.setOffset(j.clockOffset)
+	r.snapshots.setDataBytes(j.dataBytes)
 	results := j.results
 	for i := range j.tickets {
 		t := &j.tickets[i]
@@ -118,7 +116,7 @@ func (r *Replica) onApplied(j *Job) {
 	r.batcher.onApplied(r.now, r.applied)
 	r.noteLevel(j.level, before)
 	for _, v := range j.verified {
-		r.onVerified(v)
+		r.verifier.onVerified(v)
 	}
 	for _, d := range j.done {
 		if d.err != nil {
@@ -133,10 +131,10 @@ func (r *Replica) onApplied(j *Job) {
 		r.retryRead(&x.op)
 	}
 	if j.freezeErr != nil {
-		r.onSaved(Saved{Err: j.freezeErr})
+		r.snapshots.onSaved(Saved{Err: j.freezeErr})
 	}
 	if j.freeze {
-		r.snap.frozenAt = r.tick
+		r.snapshots.onFrozen()
 	}
 	if !r.isReady.Load() {
 		r.setReady()
@@ -147,4 +145,30 @@ func (r *Replica) onApplied(j *Job) {
 	r.proposeTime()
 	j.reset()
 	r.spare = append(r.spare, j)
+}
+
+// install makes the applier replace the state with a fetched snapshot before it applies anything else.
+func (r *Replica) install(meta raft.SnapshotMeta) {
+	// Entries are asked of the core only when the job can be handed over in the
+	// same Flush, so none can be waiting here.
+	assert(len(r.job.entries) == 0, "entries before a restore")
+	r.job.restore, r.job.before = &meta, len(r.job.reads)
+	r.handed, r.handedTerm = meta.Last.Index, meta.Last.Term
+	r.snapshots.beginRestore()
+	r.tickets.jumped(meta.Last, r.endTicket)
+	r.skipForwards(meta.Last)
+	for len(r.groups) > 0 {
+		r.retryGroup(r.groups[0].id)
+	}
+	r.dropQuiet(ErrLostLead, func(*scriptDone) bool { return true })
+	r.tellCommitted(r.core.Status())
+}
+
+// freezeView and thawView implement viewFreezer.
+func (r *Replica) freezeView() { r.job.freeze = true }
+func (r *Replica) thawView()   { r.job.thaw = true }
+
+// isVerify reports whether a committed entry asks for the state hash.
+func (r *Replica) isVerify(e *raft.Entry) bool {
+	return len(r.cfg.Verify) > 0 && e.Type == raft.EntryCommand && bytes.Equal(r.untagged(e.Data), r.cfg.Verify)
 }

@@ -42,7 +42,7 @@ func (r *Replica) proposeLevel() {
 		return
 	}
 	var next uint32
-	index, ok := r.proposeOwn(r.clock.now, func() []byte {
+	index, ok := r.proposeOwn(r.clocks.now(), func() []byte {
 		if next = r.nextLevel(); next <= r.level.inForce {
 			return nil
 		}

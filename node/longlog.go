@@ -3,7 +3,6 @@ package node
 import (
 	"fmt"
 	"math"
-	"time"
 
 	"github.com/raftkv/raftkv/raft"
 )
@@ -43,92 +42,89 @@ type longLog struct {
 	unreadable raft.Index // a read failed at or before this entry, so the log up to here must be compacted
 
 	quietSince uint64 // tick since which hardly anything was written
-	quietBytes int    // snapshots.sinceBytes at that tick
+	quietBytes int    // saveState.sinceBytes at that tick
 }
 
 // logIsLong reports whether the log may exceed the memory for it.
-func (r *Replica) logIsLong() bool {
-	return r.cfg.LongLogLevel != 0 && r.level.inForce >= r.cfg.LongLogLevel
+func (sn *snapshotter) logIsLong() bool {
+	return sn.cfg.LongLogLevel != 0 && sn.level.inForce >= sn.cfg.LongLogLevel
 }
 
 // releaseLog drops from memory what the store can read back. A follower whose log is above
 // the limit keeps its entries instead, so that it stops taking more when its memory is full.
-func (r *Replica) releaseLog() {
-	if !r.logIsLong() || !r.leads() && r.logBytes() > r.logLimit() {
+func (sn *snapshotter) releaseLog() {
+	if !sn.logIsLong() || !sn.leads() && sn.logBytes() > sn.logLimit() {
 		return
 	}
-	through := min(r.long.driver.Sealed(), r.applied)
-	if head, _ := r.core.Released(); through > head {
-		r.core.Release(through)
+	through := min(sn.long.driver.Sealed(), sn.applied)
+	if head, _ := sn.core.Released(); through > head {
+		sn.core.Release(through)
 	}
 }
 
 // readLog starts to read the released entries that the core needs.
-func (r *Replica) readLog() {
-	if r.long.reading != 0 || r.tick < r.long.notAt {
+func (sn *snapshotter) readLog() {
+	if sn.long.reading != 0 || sn.tick < sn.long.notAt {
 		return
 	}
-	if from, to, ok := r.core.Missing(); ok {
-		r.long.reading = from
-		r.long.driver.ReadLog(from, to)
+	if from, to, ok := sn.core.Missing(); ok {
+		sn.long.reading = from
+		sn.long.driver.ReadLog(from, to)
 	}
 }
 
-func (r *Replica) onLogRead(ev LogRead) {
-	from := r.long.reading
-	r.long.reading = 0
+func (sn *snapshotter) onLogRead(ev LogRead) {
+	from := sn.long.reading
+	sn.long.reading = 0
 	if ev.Err == nil {
-		r.metrics.LogReadEntries.Add(uint64(len(ev.Entries)))
-		ev.Err = r.core.Loaded(ev.Entries)
+		sn.metrics.LogReadEntries.Add(uint64(len(ev.Entries)))
+		ev.Err = sn.core.Loaded(ev.Entries)
 	}
 	switch {
-	case ev.Err == nil || from <= r.core.Status().Base.Index:
-	case from > r.handed: // no snapshot can replace entries that are not applied
-		r.d.Fatal(fmt.Errorf("%w: %w", ErrLogRead, ev.Err))
-		r.long.notAt = math.MaxUint64
+	case ev.Err == nil || from <= sn.core.Status().Base.Index:
+	case from > sn.handed: // no snapshot can replace entries that are not applied
+		sn.d.Fatal(fmt.Errorf("%w: %w", ErrLogRead, ev.Err))
+		sn.long.notAt = math.MaxUint64
 	default:
-		head, _ := r.core.Released()
-		r.long.unreadable, r.long.notAt = min(head, r.handed), r.tick+uint64(r.cfg.SnapshotRetryTicks)
-		r.metrics.LogReadErrors.Add(1)
-		r.log.Error("the log could not be read for a follower, which gets a snapshot instead; check the disk", "error", ev.Err)
+		head, _ := sn.core.Released()
+		sn.long.unreadable, sn.long.notAt = min(head, sn.handed), sn.tick+uint64(sn.cfg.SnapshotRetryTicks)
+		sn.metrics.LogReadErrors.Add(1)
+		sn.log.Error("the log could not be read for a follower, which gets a snapshot instead; check the disk", "error", ev.Err)
 	}
 }
 
 // logBytes returns the size of the retained log, in memory or not.
-func (r *Replica) logBytes() int {
-	_, released := r.core.Released()
-	return r.core.LogBytes() + released
+func (sn *snapshotter) logBytes() int {
+	_, released := sn.core.Released()
+	return sn.core.LogBytes() + released
 }
 
 // logLimit returns the size of the retained log at which writes stop. A long log has space for one interval
 // between snapshots, as much for an absent follower, and as much again for the time that snapshots and fetches take.
-func (r *Replica) logLimit() int {
-	limit := r.cfg.Raft.MaxRetainedBytes
-	if r.logIsLong() {
-		limit = max(limit, int(min(4*max(r.stateBytes(), uint64(r.cfg.SnapshotBytes)), math.MaxInt/2)))
+func (sn *snapshotter) logLimit() int {
+	limit := sn.cfg.Raft.MaxRetainedBytes
+	if sn.logIsLong() {
+		limit = max(limit, int(min(4*max(sn.stateBytes(), uint64(sn.cfg.SnapshotBytes)), math.MaxInt/2)))
 	}
 	return limit
 }
 
 // stateBytes returns about the size of a snapshot.
-func (r *Replica) stateBytes() uint64 { return max(r.snap.bytes, r.snap.dataBytes) }
+func (sn *snapshotter) stateBytes() uint64 { return max(sn.save.bytes, sn.save.dataBytes) }
 
 // tailIsFull reports whether applied entries of a long log fill most of the memory, because the
 // store has not sealed them. Only compaction can free that.
-func (r *Replica) tailIsFull() bool {
-	most := r.cfg.Raft.MaxRetainedBytes / 8 * 5
-	head, _ := r.core.Released()
-	return r.logIsLong() && r.core.LogBytes() > most && r.core.Within(r.applied, most) > head+1
+func (sn *snapshotter) tailIsFull() bool {
+	most := sn.cfg.Raft.MaxRetainedBytes / 8 * 5
+	head, _ := sn.core.Released()
+	return sn.logIsLong() && sn.core.LogBytes() > most && sn.core.Within(sn.applied, most) > head+1
 }
 
-// quietTime is how long a node with a long log waits for writes before it takes a snapshot, to make its next start fast.
-const quietTime = time.Minute
-
-// restedOnLongLog reports whether hardly anything was written for quietTime, and much before.
-func (r *Replica) restedOnLongLog() bool {
-	l, since := &r.long, r.snap.sinceBytes
-	if since < l.quietBytes || since-l.quietBytes > r.cfg.SnapshotBytes/128 {
-		l.quietSince, l.quietBytes = r.tick, since
+// logUsage returns the size and the limit of the log in memory, or of the whole log if that is closer to its limit.
+func (sn *snapshotter) logUsage() (used, bound int) {
+	used, bound = sn.core.LogBytes(), sn.cfg.Raft.MaxRetainedBytes
+	if total, limit := sn.logBytes(), sn.logLimit(); total > limit/4*3 && (used <= bound/4*3 || limit-total < bound-used) {
+		return total, limit
 	}
-	return r.logIsLong() && r.cfg.SnapshotBytes > 0 && since >= r.cfg.SnapshotBytes && time.Duration(r.tick-l.quietSince)*r.cfg.Tick >= quietTime
+	return used, bound
 }

@@ -74,8 +74,8 @@ func TestManyEntriesShortenALongLog(t *testing.T) {
 		{600_000, 330, data},
 		{600_000, 100, ampleLog},
 	} {
-		r.snap.dataBytes, r.snap.since, r.snap.sinceBytes = data, tc.entries, tc.entries*tc.size
-		if got := r.snapshotBytes(); got != tc.want {
+		r.snapshots.save.dataBytes, r.snapshots.save.since, r.snapshots.save.sinceBytes = data, tc.entries, tc.entries*tc.size
+		if got := r.snapshots.snapshotBytes(); got != tc.want {
 			t.Errorf("after %d entries of %d bytes a snapshot is due at %d bytes, want %d", tc.entries, tc.size, got, tc.want)
 		}
 	}
@@ -137,7 +137,7 @@ func TestWrongEntriesFromDiskAreAFailedRead(t *testing.T) {
 func TestFailedReadOfCompactedEntriesIsNoDiskError(t *testing.T) {
 	c, h := longCluster(t)
 	c.write(h, "saw ", 2*longState)
-	if h.r.long.reading = h.r.core.Status().Base.Index; h.r.long.reading == 0 {
+	if h.r.snapshots.long.reading = h.r.core.Status().Base.Index; h.r.snapshots.long.reading == 0 {
 		t.Fatal("nothing is compacted")
 	}
 	h.r.Handle(LogRead{Err: errors.New("no such file or directory")})
@@ -155,7 +155,7 @@ func (neverSeals) Sealed() raft.Index { return 0 }
 func TestUnsealedLogDoesNotStopWrites(t *testing.T) {
 	c, h := longCluster(t)
 	for _, h := range c.hosts {
-		h.r.long.driver = neverSeals{h}
+		h.r.snapshots.long.driver = neverSeals{h}
 	}
 	for range longState / 1000 {
 		c.write(h, "saw ", 1000)
@@ -180,7 +180,7 @@ func TestFollowerWithoutSnapshotsStopsAtTheLimit(t *testing.T) {
 	broken := c.host(3)
 	broken.badSave = true
 	c.write(h, "saw ", 6*longState)
-	if have, most := broken.r.logBytes(), broken.r.logLimit()+2*broken.cfg.Raft.MaxRetainedBytes; have > most {
+	if have, most := broken.r.snapshots.logBytes(), broken.r.snapshots.logLimit()+2*broken.cfg.Raft.MaxRetainedBytes; have > most {
 		t.Errorf("a log of %d bytes, want at most %d", have, most)
 	}
 }
@@ -193,8 +193,8 @@ func TestLogStaysShortBelowItsLevel(t *testing.T) {
 	}
 	for range longState / 1000 {
 		c.write(h, "saw ", 1000)
-		if c.tick(lookTicks); h.r.logBytes() > h.cfg.Raft.MaxRetainedBytes {
-			t.Fatalf("a log of %d bytes", h.r.logBytes())
+		if c.tick(lookTicks); h.r.snapshots.logBytes() > h.cfg.Raft.MaxRetainedBytes {
+			t.Fatalf("a log of %d bytes", h.r.snapshots.logBytes())
 		}
 	}
 }
@@ -218,9 +218,9 @@ func TestFreeSpaceDecidesWhenASnapshotIsDue(t *testing.T) {
 		r := h.r
 		r.Handle(FreeSpace{Bytes: uint64(tc.free) * mib, Low: 256 * mib, Full: 64 * mib})
 		r.cfg.SnapshotBytes, r.cfg.SnapshotEntries, r.cfg.Raft.MaxRetainedBytes = ampleLog, 0, 64*mib
-		r.snap.bytes, r.snap.frozenData, r.snap.dataBytes, r.snap.sinceBytes = data, data, uint64(tc.left)*mib, tc.log*mib
+		r.snapshots.save.bytes, r.snapshots.save.frozenData, r.snapshots.save.dataBytes, r.snapshots.save.sinceBytes = data, data, uint64(tc.left)*mib, tc.log*mib
 		r.handed++
-		if due := r.snapshotDue(r.core.Status(), false); due != tc.due {
+		if due := r.snapshots.snapshotDue(r.core.Status(), false); due != tc.due {
 			t.Errorf("%s: due is %t", tc.name, due)
 		}
 	}
@@ -229,9 +229,9 @@ func TestFreeSpaceDecidesWhenASnapshotIsDue(t *testing.T) {
 func TestRunningSnapshotIsNotReportedAsTooLarge(t *testing.T) {
 	_, h := longCluster(t)
 	for _, running := range []bool{true, false} {
-		h.r.snap.running, h.r.snap.dataBytes = running, 2<<30
-		if h.r.Handle(FreeSpace{Bytes: 1 << 30, Low: 256 << 20, Full: 64 << 20}); h.r.snap.cannotFit == running {
-			t.Errorf("running: %t, reported: %t", running, h.r.snap.cannotFit)
+		h.r.snapshots.save.running, h.r.snapshots.save.dataBytes = running, 2<<30
+		if h.r.Handle(FreeSpace{Bytes: 1 << 30, Low: 256 << 20, Full: 64 << 20}); h.r.snapshots.save.cannotFit == running {
+			t.Errorf("running: %t, reported: %t", running, h.r.snapshots.save.cannotFit)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func Assemble(cfg Config, durable raft.Durable, m Machine, d Driver, s Saver, me
 	if err != nil {
 		return nil, nil, fmt.Errorf("start the core: %w", err)
 	}
-	r.walls.offset = clockOffsetOf(m)
+	r.clocks.setOffset(clockOffsetOf(m))
 	l := &Loop{in: newInbox(cfg.Inbox, metrics), replica: r, empty: &batch{}}
 	a := NewApplier(m, durable.Snapshot, s, metrics, open)
 	a.log = cfg.Logger

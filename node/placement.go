@@ -20,34 +20,34 @@ const (
 )
 
 // placeLeader starts a transfer if a voter with a higher priority has been healthy for long enough.
-func (r *Replica) placeLeader(s raft.Status) {
-	if !r.leads() || r.closing || s.Transfer != raft.None || r.changes > 0 {
+func (ms *members) placeLeader(s raft.Status) {
+	if !ms.leads() || ms.closing || s.Transfer != raft.None || ms.changes > 0 {
 		return
 	}
-	p := r.preferred(s)
-	if p == nil || p.priority <= r.cfg.Priority || r.tick-max(p.healthySince, r.ledSince) < r.elections(steadyElections)<<p.strikes {
+	p := ms.preferred(s)
+	if p == nil || p.priority <= ms.cfg.Priority || ms.tick-max(p.healthySince, ms.ledSince) < ms.elections(steadyElections)<<p.strikes {
 		return
 	}
-	if r.core.Transfer(p.id) != nil {
+	if ms.core.Transfer(p.id) != nil {
 		return
 	}
-	p.strikes, p.healthySince = min(p.strikes+1, maxStrikes), r.tick
+	p.strikes, p.healthySince = min(p.strikes+1, maxStrikes), ms.tick
 	name := p.name
-	r.log.Info("transferring leadership to a node with a higher priority", "to", name, "priority", p.priority, "own", r.cfg.Priority)
-	r.transfers = append(r.transfers, transfer{until: r.transferEnd(), term: r.soft.Term, done: func(err error) {
+	ms.log.Info("transferring leadership to a node with a higher priority", "to", name, "priority", p.priority, "own", ms.cfg.Priority)
+	ms.awaitTransfer(func(err error) {
 		if err != nil {
-			r.log.Warn("a node with a higher priority did not take over; retrying later", "to", name, "error", err)
+			ms.log.Warn("a node with a higher priority did not take over; retrying later", "to", name, "error", err)
 		}
-	}})
+	})
 }
 
 // preferred returns the healthy voter with the highest priority above zero, or nil.
-func (r *Replica) preferred(s raft.Status) (best *peer) {
+func (ms *members) preferred(s raft.Status) (best *peer) {
 	for _, f := range s.Followers {
-		if !s.Config.IsVoter(f.ID) || !r.healthy(f.ID) || !f.Active || f.Low || f.Full {
+		if !s.Config.IsVoter(f.ID) || !ms.healthy(f.ID) || !f.Active || f.Low || f.Full {
 			continue
 		}
-		if p := r.peer(f.ID); p.priority > 0 && (best == nil || p.priority > best.priority) {
+		if p := ms.peer(f.ID); p.priority > 0 && (best == nil || p.priority > best.priority) {
 			best = p
 		}
 	}
@@ -55,10 +55,10 @@ func (r *Replica) preferred(s raft.Status) (best *peer) {
 }
 
 // noteLeadershipEnded updates the strikes of the member that has led since ledSince.
-func (r *Replica) noteLeadershipEnded(leader raft.NodeID) {
-	switch p := r.peer(leader); {
+func (ms *members) noteLeadershipEnded(leader raft.NodeID) {
+	switch p := ms.peer(leader); {
 	case p == nil:
-	case r.tick-r.ledSince >= r.ticks(longLeadership):
+	case ms.tick-ms.ledSince >= ms.ticks(longLeadership):
 		p.strikes = 0
 	default:
 		p.strikes = min(p.strikes+1, maxStrikes)

@@ -149,7 +149,7 @@ func (r *Replica) start(c *Conn) bool {
 
 // lacksState reports whether a request needs a state that this node is still loading.
 func (r *Replica) lacksState(kind Kind) bool {
-	return kind != Write && r.fetch.restoring || kind == StaleRead && !r.wasReady
+	return kind != Write && r.snapshots.restoring() || kind == StaleRead && !r.wasReady
 }
 
 // awaitState holds the first waiting read until the state is loaded or its timeout ends, unless it is optional.
@@ -198,7 +198,7 @@ func (r *Replica) propose(c *Conn, o *op, want mode) bool {
 	if !r.brake.lets(&r.brake.own, len(o.req.Data)) {
 		return r.awaitRoom(c, o)
 	}
-	id, err := r.core.Propose(o.req.Data, r.clock.now)
+	id, err := r.core.Propose(o.req.Data, r.clocks.now())
 	switch {
 	case err == nil:
 		taken := r.takeWaiting(l)

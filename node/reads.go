@@ -47,7 +47,7 @@ func (p *opLists) put(list []op) {
 
 // startRead starts the first waiting read on the leader.
 func (r *Replica) startRead(c *Conn, want mode) bool {
-	if r.showsExpired() {
+	if r.clocks.showsExpired() {
 		return false
 	}
 	l := &c.lane

@@ -7,25 +7,25 @@ import (
 	"github.com/raftkv/raftkv/raft"
 )
 
-// Replica is the mind of one node: the core, the claims of clients, and what
-// is to be done when. It is a value without goroutine, channel or clock; its
-// owner calls Handle for each event and Flush after a batch of them, from one
-// goroutine, and gives it a Driver whose calls return at once.
+// Replica is the synchronous logic of one node: it drives the Raft core and tracks client requests. It has no
+// goroutine, channel or clock. Its owner calls Handle for each event and Flush after a batch of events, from one
+// goroutine, and supplies a Driver whose methods do not block.
 type Replica struct {
 	env
 
-	now   time.Duration // by the owner's clock, at the beginning of this turn
-	clock logClock
-	walls wallClocks
+	// Each part owns its fields. The Replica uses only their methods.
+	snapshots snapshotter
+	clocks    clocks
+	members   members
+	verifier  verifier
+
+	now time.Duration // by the owner's clock, at the beginning of this turn
 
 	// The disk.
 	writing   []uint64 // seqs of the writes under way
 	batcher   batcher
 	commits   commits
 	wrote     uint64 // highest seq on disk
-	free      FreeSpace
-	freeAt    uint64 // Metrics.WriteBytes when free was reported
-	long      longLog
 	fencedFor uint64 // highest seq that a peer heard and this disk doesn't know
 	dropped   uint64 // raft.Durable.Dropped
 	resumed   uint64 // raft.Durable.Seq after a dropped write; else 0
@@ -65,14 +65,6 @@ type Replica struct {
 	serve serving  // of other nodes, here
 
 	timeEntry timeEntry
-	compare   compare
-	snap      snapshots
-	fetch     fetching
-	peers     []peer
-	health    health
-	join      autoJoin
-	transfers []transfer
-	changes   int // membership changes that are proposed and not settled
 	drained   func()
 	bootAt    raft.Index // commit at start, or what a fetched state must reach: below it the state is older than what was shown before
 	wasReady  bool       // the state has reached bootAt under a leader: stale reads are served
@@ -95,7 +87,6 @@ func NewReplica(cfg Config, durable raft.Durable, d Driver, m *Metrics, tick []b
 			cfg: cfg, core: newCore(protocol, cfg.TraceEvents, cfg.TraceBytes), d: d, log: cfg.Logger, metrics: m,
 			handed: durable.Snapshot.Last.Index, applied: durable.Snapshot.Last.Index, controlToken: firstControlToken,
 		},
-		clock:    logClock{maxStep: cfg.Tick * time.Duration(cfg.Raft.ElectionTicks)},
 		wrote:    durable.Seq,
 		job:      &Job{},
 		hash:     durable.Snapshot.Hash,
@@ -109,23 +100,31 @@ func NewReplica(cfg Config, durable raft.Durable, d Driver, m *Metrics, tick []b
 	if durable.Dropped != 0 {
 		r.resumed = durable.Seq
 	}
-	if r.long.driver, _ = d.(LogDriver); r.long.driver == nil && (cfg.LongLogLevel != 0 || len(durable.Spans) > 0) {
+	logDriver, _ := d.(LogDriver)
+	if logDriver == nil && (cfg.LongLogLevel != 0 || len(durable.Spans) > 0) {
 		return nil, errNoLogReader
 	}
+	r.snapshots = snapshotter{env: &r.env, view: r, long: longLog{driver: logDriver}}
+	r.clocks = newClocks(&r.env)
+	r.members = members{env: &r.env, clocks: &r.clocks, tickets: &r.tickets}
+	r.verifier = verifier{env: &r.env, clocks: &r.clocks}
 	r.timeEntry.command = tick
 	if r.level.inForce = durable.Snapshot.Level; r.cfg.InForce != nil {
 		r.cfg.InForce(r.level.inForce)
 	}
-	r.newest(durable.Snapshot, durable.SnapshotBytes)
+	r.snapshots.setNewest(durable.Snapshot, durable.SnapshotBytes)
 	r.fwd.init(cfg.Raft.ID, cfg.Raft.Boot)
 	r.serve.init()
-	if r.exchangesClocks() {
-		r.walls.level = cfg.Needs(cfg.ClockOffset(0))
-	}
 	s := r.core.Status()
 	r.soft = raft.Soft{Role: s.Role, Term: s.Term, Leader: s.Leader}
 	r.tellCommitted(s)
 	return r, nil
+}
+
+// beginTurn sets the monotonic time for the events that follow.
+func (r *Replica) beginTurn(now time.Duration) {
+	r.now = now
+	r.clocks.beginTurn(now)
 }
 
 // Handle takes one event. Call Flush after a batch of them.
@@ -152,35 +151,37 @@ func (r *Replica) Handle(ev Event) {
 	case Lost:
 		r.onLost(ev)
 	case Connected:
-		r.askClock(ev.Peer)
+		r.clocks.askClock(ev.Peer)
 		r.markStalled()
 	case inTransit:
 		r.core.InTransit(ev.peer)
-		r.noteHeard(ev.peer)
+		r.members.noteHeard(ev.peer)
 	case Heard:
 		r.onHeard(ev)
 	case Saved:
-		r.onSaved(ev)
+		r.snapshots.onSaved(ev)
 	case FetchProgress:
-		r.onFetchProgress(ev)
+		r.snapshots.onFetchProgress(ev)
 	case Fetched:
-		r.onFetched(ev)
+		if r.snapshots.onFetched(ev) {
+			r.install(ev.Meta)
+		}
 	case Space:
 		r.onSpace(ev)
 	case FreeSpace:
-		r.onFreeSpace(ev)
+		r.snapshots.onFreeSpace(ev)
 	case LogRead:
-		r.onLogRead(ev)
+		r.snapshots.onLogRead(ev)
 	case Tuning:
 		r.onTuning(ev)
 	case Roster:
-		r.join.roster = ev
+		r.members.setRoster(ev)
 	case ChangeMember:
-		r.onChangeMember(ev)
+		r.members.onChangeMember(ev)
 	case Transfer:
-		r.onTransfer(ev)
+		r.members.onTransfer(ev)
 	case TakeSnapshot:
-		r.onTakeSnapshot(ev)
+		r.snapshots.request(ev)
 	case StatusQuery:
 		ev.Done(r.Status())
 	case Shutdown:
@@ -212,9 +213,11 @@ func (r *Replica) onPacket(ev Packet) {
 			r.onReadTell(ev.From, &d)
 		}
 	case packetClock:
-		r.onClock(ev.From, boot, &d)
+		if roundTrip, ok := r.clocks.onClock(ev.From, boot, &d); ok {
+			r.members.noteRoundTrip(ev.From, roundTrip)
+		}
 	case packetHealth:
-		r.onHealth(ev.From, &d)
+		r.members.onHealth(ev.From, &d)
 	case packetProbe:
 		r.onProbe(ev.From, boot, &d)
 	case packetProbeReply:
@@ -222,7 +225,7 @@ func (r *Replica) onPacket(ev Packet) {
 			r.onProbeReply(ev.From, &d)
 		}
 	case packetReport:
-		r.onReport(ev.From, &d)
+		r.verifier.onReport(ev.From, &d)
 	default:
 		d.fault("unknown kind")
 	}
@@ -243,7 +246,7 @@ func (r *Replica) Flush() {
 		r.lookAtScripts()
 		room := raft.Room{
 			Write:   len(r.writing) < r.cfg.Raft.MaxWrites,
-			Install: r.fetch.room(r.tick),
+			Install: r.snapshots.mayFetch(),
 			Hold:    !r.gate.closed && r.holdsBatch(),
 		}
 		if r.jobs < r.cfg.MaxJobs && len(r.job.entries) == 0 {
@@ -255,9 +258,9 @@ func (r *Replica) Flush() {
 		}
 	}
 	r.group = nil // a later read could come after a write that this round doesn't cover
-	r.followLog()
+	r.clocks.followLog()
 	r.sendPackets()
-	r.readLog()
+	r.snapshots.readLog()
 	r.handJob()
 	r.deliver()
 	r.finishShutdown()
@@ -294,7 +297,7 @@ func (r *Replica) carryOut(out *raft.Output) bool {
 		some = true
 	}
 	if out.Install != nil {
-		r.onInstall(*out.Install)
+		r.snapshots.startFetch(*out.Install)
 		some = true
 	}
 	return some
@@ -305,9 +308,9 @@ func (r *Replica) onSoft(s raft.Soft) {
 	was := r.soft
 	r.soft = s
 	if s.Role == raft.Leader && (was.Role != raft.Leader || was.Term != s.Term) {
-		r.electClock()
+		r.clocks.onElected()
 		r.timeEntry.elected()
-		r.compare.proposed = 0
+		r.verifier.onElected()
 		r.level.proposed, r.level.known = 0, r.core.Last().Index
 	}
 	if was.Role == raft.Leader && (s.Role != raft.Leader || was.Term != s.Term) {
@@ -317,13 +320,12 @@ func (r *Replica) onSoft(s raft.Soft) {
 	r.log.Info("role changed", "role", s.Role.String(), "term", uint64(s.Term), "leader", s.Leader.String(), "reason", s.Reason)
 	r.metrics.RoleChanges.Add(1)
 	if was.Leader != s.Leader || was.Term != s.Term {
-		r.noteLeadershipEnded(was.Leader)
+		r.members.onLeaderChanged(was.Leader)
 		r.ledSince = r.tick
-		r.join.roster.Empty, r.join.status = nil, nil
-		r.askClocks()
+		r.clocks.askClocks()
 		r.forgetAsks()
 	}
-	r.endTransfers()
+	r.members.endTransfers()
 	r.setReady()
 	r.statusOld = true
 	r.markStalled()
@@ -336,7 +338,7 @@ func (r *Replica) onReceived(ms []raft.Message) {
 		}
 		r.core.Receive(ms[i])
 		r.noteLeaderCommit(&ms[i])
-		r.noteHeard(ms[i].From)
+		r.members.noteHeard(ms[i].From)
 	}
 	r.metrics.Received.Add(uint64(len(ms)))
 }
@@ -370,15 +372,12 @@ func (r *Replica) setMembers(c raft.Configuration) {
 func (r *Replica) onTick(ev Tick) {
 	r.tick++
 	r.metrics.Ticks.Add(1)
-	r.tickClocks(ev)
+	r.clocks.onTick(ev)
 	r.core.Tick()
-	r.releaseLog()
+	r.snapshots.releaseLog()
 	if r.leads() {
-		used, bound := r.core.LogBytes(), r.cfg.Raft.MaxRetainedBytes
-		if total, limit := r.logBytes(), r.logLimit(); total > limit/4*3 && (used <= bound/4*3 || limit-total < bound-used) {
-			used, bound = total, limit
-		}
-		r.brake.renew(used, bound, max(r.snap.left(r.tick), r.cfg.RequestTicks))
+		used, bound := r.snapshots.logUsage()
+		r.brake.renew(used, bound, max(r.snapshots.untrimmableTicks(), r.cfg.RequestTicks))
 		r.proposeTime()
 	}
 	// Who waited comes before who came in this turn: room may be scarce.
@@ -401,15 +400,12 @@ func (r *Replica) onTick(ev Tick) {
 		r.inTouch = r.tick
 	}
 	r.setMembers(s.Config)
-	r.lookAtSnapshots(s)
-	r.endTransfers()
-	r.proposeVerify()
+	r.snapshots.maintain(s)
+	r.members.endTransfers()
+	r.verifier.propose()
 	r.proposeLevel()
-	r.lookAtPoints()
-	r.trackPeers(s.Config)
-	r.reportHealth(s)
-	r.advanceJoins()
-	r.placeLeader(s)
+	r.verifier.expireReports()
+	r.members.maintain(s)
 }
 
 // lookTicks is the pause between looks at what needs no haste: deadlines, snapshots, members.

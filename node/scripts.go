@@ -108,7 +108,7 @@ func (r *Replica) queueScript(c *Conn, want mode) {
 // lookAtScripts runs the scripts that wait as soon as all that was proposed is applied.
 func (r *Replica) lookAtScripts() {
 	s := &r.scripts
-	if s.running != nil || !r.leads() || !r.clockReady() {
+	if s.running != nil || !r.leads() || !r.clocks.ready() {
 		return
 	}
 	if len(s.waiting) == 0 || !r.gate.closed && r.quietBytes() > maxQuietBytes {
@@ -124,7 +124,7 @@ func (r *Replica) lookAtScripts() {
 	}
 	slices.SortStableFunc(s.waiting, func(a, b *op) int { return cmp.Compare(a.turn, b.turn) })
 	n := min(len(s.waiting), maxScripts)
-	run := &scriptRun{ops: slices.Clone(s.waiting[:n]), with: r.cfg.Scripts, base: last, now: r.clock.now}
+	run := &scriptRun{ops: slices.Clone(s.waiting[:n]), with: r.cfg.Scripts, base: last, now: r.clocks.now()}
 	for i := range run.ops {
 		run.requests = append(run.requests, r.scriptRequest(run.ops[i]))
 	}
@@ -220,11 +220,11 @@ func (r *Replica) logExpiry(run *scriptRun) (last raft.EntryID, ok bool) {
 	if !r.sawExpiry(run) || slices.ContainsFunc(run.ran, func(x Ran) bool { return x.Entry != nil }) {
 		return run.base, true
 	}
-	if !r.clock.readable() {
+	if !r.clocks.readable() {
 		r.runAgain(run.ops)
 		return last, false
 	}
-	last, err := r.core.Propose(r.timeEntry.command, max(run.at, r.clock.now))
+	last, err := r.core.Propose(r.timeEntry.command, max(run.at, r.clocks.now()))
 	if err != nil {
 		if errors.Is(err, raft.ErrNoSpace) {
 			err = r.noSpace()

@@ -197,8 +197,8 @@ func TestNothingComesBetweenAScriptAndWhatItSaw(t *testing.T) {
 	if got := h.metrics.ScriptsAgain.Load(); got != 0 {
 		t.Errorf("%d scripts ran again", got)
 	}
-	if h.r.level.inForce != 2 || h.metrics.TimeEntries.Load() == 0 || h.r.compare.last == 0 {
-		t.Errorf("level %d, %d time entries, compared at %d: one of them was forgotten", h.r.level.inForce, h.metrics.TimeEntries.Load(), h.r.compare.last)
+	if h.r.level.inForce != 2 || h.metrics.TimeEntries.Load() == 0 || h.r.verifier.last == 0 {
+		t.Errorf("level %d, %d time entries, compared at %d: one of them was forgotten", h.r.level.inForce, h.metrics.TimeEntries.Load(), h.r.verifier.last)
 	}
 }
 

@@ -207,7 +207,7 @@ func (r *Replica) proposeForward(f *served) {
 		}
 		var id raft.EntryID
 		if err == nil {
-			id, err = r.core.Propose(data, r.clock.now)
+			id, err = r.core.Propose(data, r.clocks.now())
 		}
 		if errors.Is(err, raft.ErrNoSpace) {
 			err = ErrNoSpace
@@ -279,7 +279,7 @@ func (r *Replica) onReadAsk(ev Packet, boot uint64, vouched raft.Term, d *packet
 		if d.err != nil {
 			return
 		}
-		if r.showsExpired() {
+		if r.clocks.showsExpired() {
 			r.serve.answerRead(a, 0, &raft.NotLeaderError{Leader: r.soft.Leader}) // the node asks again
 			continue
 		}

@@ -12,7 +12,7 @@ import (
 // Once it exceeds the request timeout, the node serves nothing in time and is not ready.
 func (r *Replica) applyStall() time.Duration {
 	ticks := r.tick - r.appliedAt
-	if r.jobs == 0 || r.closing || r.fetch.restoring || ticks <= uint64(max(r.cfg.RequestTicks, 4*r.cfg.Raft.ElectionTicks)) {
+	if r.jobs == 0 || r.closing || r.snapshots.restoring() || ticks <= uint64(max(r.cfg.RequestTicks, 4*r.cfg.Raft.ElectionTicks)) {
 		return 0
 	}
 	return time.Duration(ticks) * r.cfg.Tick

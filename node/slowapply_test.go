@@ -80,7 +80,7 @@ func expiringCluster(t *testing.T) (*cluster, *host) {
 	c, _ := taggedCluster(t)
 	leader := withScripts(c).host(1)
 	leader.r.timeEntry.next = 1 << 40
-	leader.client().submit(fmt.Sprint("due ", int64(leader.r.clock.now+raft.Time(50*time.Millisecond))))
+	leader.client().submit(fmt.Sprint("due ", int64(leader.r.clocks.clock.now+raft.Time(50*time.Millisecond))))
 	c.tick(2)
 	k := leader.client()
 	last := leader.r.core.Last()

@@ -81,7 +81,7 @@ func TestSnapshotOfALargeStateIsRarer(t *testing.T) {
 		k.submit(strings.Repeat("a", bytes))
 		c.tick(20)
 		if got := h.metrics.Snapshots.Load(); got != want {
-			t.Errorf("%d snapshots after %d bytes more, state of %d: want %d", got, bytes, h.r.snap.bytes, want)
+			t.Errorf("%d snapshots after %d bytes more, state of %d: want %d", got, bytes, h.r.snapshots.save.bytes, want)
 		}
 	}
 	take(1500, 1) // the test's machine keeps all that it applied
@@ -109,7 +109,7 @@ func TestSnapshotOfALargeStateTakesMoreEntries(t *testing.T) {
 		c.tick(20)
 	}
 	if writes < 35 || writes > 45 {
-		t.Errorf("a snapshot of %d bytes is followed by one after %d small writes, want about 40", h.r.snap.bytes, writes)
+		t.Errorf("a snapshot of %d bytes is followed by one after %d small writes, want about 40", h.r.snapshots.save.bytes, writes)
 	}
 }
 
@@ -177,7 +177,7 @@ func TestTrailingBytesAreBounded(t *testing.T) {
 	}
 	bytes := 0
 	for _, e := range h.disk.Entries {
-		if e.Index <= h.r.snap.meta.Last.Index {
+		if e.Index <= h.r.snapshots.save.meta.Last.Index {
 			bytes += len(e.Data)
 		}
 	}
@@ -226,7 +226,7 @@ func TestFreezeIsAborted(t *testing.T) {
 		h.badSave = true
 		h.client().submitMany(20, "x")
 		c.tick(20)
-		h.r.snap.dueData = data
+		h.r.snapshots.save.dueData = data
 		if c.tick(ticks); !h.a.Freezing() || h.metrics.SnapshotErrors.Load() > 0 {
 			t.Fatalf("%d bytes: the view did not last", data)
 		}
@@ -253,8 +253,8 @@ func TestSaveThatAFetchReplacesIsNoError(t *testing.T) {
 	c.tick(30)
 	c.cut = nil
 	c.tick(60)
-	if fetches, errs := slow.metrics.Fetches.Load(), slow.metrics.SnapshotErrors.Load(); fetches != 1 || errs != 0 || saved.Last != h.r.snap.meta.Last {
-		t.Errorf("%d fetches, %d errors, and the operator got snapshot %v; want 1, 0 and %v", fetches, errs, saved.Last, h.r.snap.meta.Last)
+	if fetches, errs := slow.metrics.Fetches.Load(), slow.metrics.SnapshotErrors.Load(); fetches != 1 || errs != 0 || saved.Last != h.r.snapshots.save.meta.Last {
+		t.Errorf("%d fetches, %d errors, and the operator got snapshot %v; want 1, 0 and %v", fetches, errs, saved.Last, h.r.snapshots.save.meta.Last)
 	}
 }
 
@@ -335,7 +335,7 @@ func TestReadsWhileAStateIsRestored(t *testing.T) {
 	h.client().submitMany(50, "x")
 	c.tick(30)
 	c.cut = nil
-	for !slow.r.fetch.restoring {
+	for !slow.r.snapshots.fetch.restoring {
 		c.tick(1)
 	}
 	k, stale, w := slow.client(), slow.client(), slow.client()
@@ -370,7 +370,7 @@ func TestPipelineWhileAStateIsRestored(t *testing.T) {
 	h.client().submitMany(50, "x")
 	c.tick(30)
 	c.cut = nil
-	slow.r.fetch.notAt = slow.r.tick + 1000
+	slow.r.snapshots.fetch.retryAt = slow.r.tick + 1000
 	c.tick(20)
 	k := slow.client()
 	k.behind = true
@@ -386,7 +386,7 @@ func TestPipelineWhileAStateIsRestored(t *testing.T) {
 		slow.hungApplier = false
 		return open(last)
 	}
-	slow.r.fetch.notAt = 0
+	slow.r.snapshots.fetch.retryAt = 0
 	c.tick(20)
 	if !called {
 		t.Fatal("nothing was restored")
@@ -470,8 +470,8 @@ func TestLargeSnapshotsAreSpacedByTheDataAndStaggered(t *testing.T) {
 		c.tick(3)
 		due := 0
 		for _, h := range c.hosts {
-			h.r.snap.dataBytes, h.r.snap.sinceBytes = uint64(tc.data), tc.logged
-			if h.r.snapshotDue(h.r.core.Status(), false) {
+			h.r.snapshots.save.dataBytes, h.r.snapshots.save.sinceBytes = uint64(tc.data), tc.logged
+			if h.r.snapshots.snapshotDue(h.r.core.Status(), false) {
 				due++
 			}
 		}

@@ -64,12 +64,12 @@ func TestSuccessorHasRoom(t *testing.T) {
 		c.host(id).r.Handle(s)
 	}
 	c.tick(3)
-	if got := h.r.successor(); got != 4 {
+	if got := h.r.members.successor(); got != 4 {
 		t.Errorf("node %v would lead, want 4", got)
 	}
 	c.host(4).down = true
 	c.tick(15)
-	if got := h.r.successor(); got != 3 {
+	if got := h.r.members.successor(); got != 3 {
 		t.Errorf("node %v would lead, want 3: low is better than full", got)
 	}
 }

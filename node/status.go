@@ -121,13 +121,10 @@ func (r *Replica) Status() Status {
 		StateHash:     fmt.Sprintf("%x", r.hash),
 		LogBytes:      c.LogBytes,
 		LogFirstIndex: uint64(c.Base.Index) + 1,
-		SnapshotIndex: uint64(r.snap.meta.Last.Index),
-		SnapshotBytes: r.snap.bytes,
 		Ready:         r.isReady.Load(),
 		Refetch:       c.Refetch,
 		Forgotten:     c.Forgotten,
 		Level:         r.level.inForce, MaxLevel: r.cfg.MaxLevel,
-		AgreedIndex:    uint64(r.compare.agreed),
 		LowSpace:       r.space.Low,
 		Transfer:       idText(c.Transfer),
 		Members:        make([]MemberStatus, 0, len(c.Config.Members)),
@@ -135,17 +132,12 @@ func (r *Replica) Status() Status {
 		SilenceSeconds: float64(r.tick-r.inTouch) * r.cfg.Tick.Seconds(),
 		Boot:           fmt.Sprintf("%x", r.cfg.Raft.Boot),
 		Priority:       r.cfg.Priority,
-		Joining:        r.join.status,
+		Joining:        r.members.joining(),
 	}
-	s.Saves = SaveStatus{Count: r.metrics.Snapshots.Load(), LastTook: time.Duration(r.snap.took) * r.cfg.Tick, LastFailed: r.snap.failures > 0}
-	if r.snap.running {
-		s.Saves.Running, s.Saves.Elapsed = true, time.Duration(r.tick-r.snap.frozenAt)*r.cfg.Tick
-	}
-	if t := r.snap.meta.Time; t != 0 {
-		s.SnapshotTime = int64(t+raft.Time(r.walls.offset)) / 1_000_000_000
-	}
-	skew := r.clockSkew(c.ID)
-	s.ClockSkewSeconds, s.ClockOffsetSeconds = skew.Seconds(), r.walls.offset.Seconds()
+	r.snapshots.fillStatus(&s, r.clocks.offset())
+	r.verifier.fillStatus(&s)
+	skew := r.clocks.skew(c.ID)
+	s.ClockSkewSeconds, s.ClockOffsetSeconds = skew.Seconds(), r.clocks.offset().Seconds()
 	if w := clockWarning(skew); w != "" {
 		s.Warnings = []string{w}
 	}
@@ -160,9 +152,6 @@ func (r *Replica) Status() Status {
 	}
 	commit, recent := r.leaderCommit()
 	s.Lag, s.LagUnknown = uint64(commit-min(commit, r.applied)), !recent
-	for _, id := range r.compare.differ {
-		s.Differ = append(s.Differ, idText(id))
-	}
 	switch c.Fence {
 	case raft.FenceOneBack:
 		s.Fence = "one write may be forgotten"
@@ -175,10 +164,8 @@ func (r *Replica) Status() Status {
 	for _, m := range c.Config.Members {
 		t := MemberStatus{
 			ID: idText(m.ID), Name: m.Name, Peer: m.Peer, Client: m.Client, HTTP: m.HTTP, Learner: m.Learner,
-			Active: m.ID == c.ID, ClockSkewSeconds: r.clockSkew(m.ID).Seconds(),
-		}
-		if _, fresh := r.clockOf(m.ID); fresh && r.peer(m.ID) != nil {
-			t.RoundTripSeconds = r.peer(m.ID).roundTrip.Seconds()
+			Active: m.ID == c.ID, ClockSkewSeconds: r.clocks.skew(m.ID).Seconds(),
+			RoundTripSeconds: r.members.roundTrip(m.ID).Seconds(),
 		}
 		for _, f := range c.Followers {
 			if f.ID == m.ID {

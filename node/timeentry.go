@@ -26,7 +26,7 @@ const backlogEntries = 4
 
 // proposeTime proposes a time entry if something is due and none is under way.
 func (r *Replica) proposeTime() {
-	t, now := &r.timeEntry, r.clock.now
+	t, now := &r.timeEntry, r.clocks.now()
 	if !r.hasDeadline || now < r.deadline || t.last > r.applied {
 		return
 	}

@@ -12,7 +12,7 @@ func (n *Node) Tune(t Tuning) error {
 // onTuning takes over what holds from now on.
 func (r *Replica) onTuning(t Tuning) {
 	r.cfg.Tuning = t
-	r.compare.next = min(r.compare.next, r.tick+uint64(t.VerifyTicks))
+	r.verifier.onTuning()
 	for _, g := range r.groups { // they end in the order of their deadlines
 		g.deadline = min(g.deadline, r.tick+uint64(t.RequestTicks))
 	}

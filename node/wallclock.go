@@ -58,23 +58,23 @@ type clockPoll struct {
 	outdated int       // missing voters whose binary does not exchange clocks
 }
 
-func (r *Replica) pollClocks() clockPoll {
-	w, own := &r.walls, r.clock.wall()
+func (cl *clocks) pollClocks() clockPoll {
+	w, own := &cl.walls, cl.clock.wall()
 	v := clockPoll{lo: own, hi: own, slowest: own, fastest: own, running: math.MaxInt64}
-	if !r.exchangesClocks() {
+	if !cl.exchangesClocks() {
 		v.quorum = true
 		return v
 	}
 	w.early, w.late = w.early[:0], w.late[:0]
-	for i := range r.membership.Members {
-		m := &r.membership.Members[i]
+	for i := range cl.membership.Members {
+		m := &cl.membership.Members[i]
 		if m.Learner {
 			continue
 		}
-		s, ok := r.clockOf(m.ID)
+		s, ok := cl.sampleOf(m.ID)
 		if !ok {
 			v.missing++
-			if level := r.cfg.PeerLevel(m.ID); level >= w.level {
+			if level := cl.cfg.PeerLevel(m.ID); level >= w.level {
 				v.awaited++
 			} else if level > 0 {
 				v.outdated++
@@ -97,102 +97,108 @@ func (r *Replica) pollClocks() clockPoll {
 	return v
 }
 
+// offset returns cluster time minus log time.
+func (cl *clocks) offset() time.Duration { return cl.walls.offset }
+
+// setOffset records the offset of the applied state.
+func (cl *clocks) setOffset(d time.Duration) { cl.walls.offset = d }
+
 // clusterTime returns log time plus the offset.
-func (r *Replica) clusterTime() raft.Time { return r.clock.now + raft.Time(r.walls.offset) }
+func (cl *clocks) clusterTime() raft.Time { return cl.clock.now + raft.Time(cl.walls.offset) }
 
 // clockError returns how far cluster time is behind the clocks of a majority; 0 without a majority.
-func (r *Replica) clockError() time.Duration {
-	v, now := r.pollClocks(), r.clusterTime()
+func (cl *clocks) clockError() time.Duration {
+	v, now := cl.pollClocks(), cl.clusterTime()
 	if !v.quorum {
 		return 0
 	}
 	return time.Duration(min(max(now, v.lo), v.hi) - now)
 }
 
-// tickClocks advances the log clock, exchanges clocks when that is due, and lets a leader correct cluster time.
-func (r *Replica) tickClocks(t Tick) {
-	c, w := &r.clock, &r.walls
+// onTick advances the log clock, exchanges clocks when that is due, and lets a leader correct cluster time.
+func (cl *clocks) onTick(t Tick) {
+	c, w := &cl.clock, &cl.walls
 	first := !c.ticked
-	r.followLog()
+	cl.followLog()
 	c.tick(t)
-	if first || c.mono-w.askedAt >= clockInterval || r.leads() && !c.running {
-		r.checkOwnClock()
-		r.askClocks()
+	if first || c.mono-w.askedAt >= clockInterval || cl.leads() && !c.running {
+		cl.checkOwnClock()
+		cl.askClocks()
 	}
-	if !r.correctsClock() {
+	if !cl.correctsClock() {
 		return
 	}
-	behind := r.clockError()
-	if behind.Abs() <= MaxClockSkew || !r.hasOffset() {
+	behind := cl.clockError()
+	if behind.Abs() <= MaxClockSkew || !cl.hasOffset() {
 		w.wrongFor = 0
 		c.slew(behind, t.Elapsed)
 		return
 	}
 	w.wrongFor += min(t.Elapsed, c.maxStep)
-	r.proposeOffset()
+	cl.proposeOffset()
 }
 
 // correctsClock reports whether this node leads and knows the current cluster time.
-func (r *Replica) correctsClock() bool {
-	return r.leads() && r.clock.running && r.clock.readable() && r.applied >= max(r.level.known, r.walls.proposed)
+func (cl *clocks) correctsClock() bool {
+	return cl.leads() && cl.clock.running && cl.clock.readable() && cl.applied >= max(cl.level.known, cl.walls.proposed)
 }
 
 // hasOffset reports whether the cluster version supports the offset.
-func (r *Replica) hasOffset() bool { return r.exchangesClocks() && r.level.inForce >= r.walls.level }
+func (cl *clocks) hasOffset() bool { return cl.exchangesClocks() && cl.level.inForce >= cl.walls.level }
 
 // proposeOffset corrects a lasting error of cluster time. Log time is not affected, so no TTL changes.
-func (r *Replica) proposeOffset() {
-	w := &r.walls
-	if w.wrongFor < offsetDelay || !r.hasOffset() || !r.correctsClock() {
+func (cl *clocks) proposeOffset() {
+	w := &cl.walls
+	if w.wrongFor < offsetDelay || !cl.hasOffset() || !cl.correctsClock() {
 		return
 	}
 	var offset time.Duration
-	index, ok := r.proposeOwn(r.clock.now, func() []byte {
-		behind := r.clockError()
+	index, ok := cl.proposeOwn(cl.clock.now, func() []byte {
+		behind := cl.clockError()
 		if behind.Abs() <= MaxClockSkew {
 			return nil
 		}
 		if offset = (w.offset + behind).Round(time.Millisecond); offset.Abs() < zeroOffset {
 			offset = 0
 		}
-		return r.cfg.ClockOffset(raft.Time(offset))
+		return cl.cfg.ClockOffset(raft.Time(offset))
 	})
 	if !ok {
 		return
 	}
 	w.proposed, w.wrongFor = index, 0
-	r.log.Warn("stepping cluster time to match the clocks of a majority; keys keep their remaining TTL",
+	cl.log.Warn("stepping cluster time to match the clocks of a majority; keys keep their remaining TTL",
 		"step", (offset - w.offset).String(), "offset", offset.String(), "index", uint64(index))
 }
 
-// clockSkew returns how far a member's wall clock is at least ahead of (positive) or behind the
+// skew returns how far a member's wall clock is at least ahead of (positive) or behind the
 // time that a majority supports. It returns 0 if that is unknown.
-func (r *Replica) clockSkew(id raft.NodeID) time.Duration {
-	s, ok := r.clockOf(id)
-	v := r.pollClocks()
-	if !ok || !r.clock.readable() || !r.clock.running || !v.quorum {
+func (cl *clocks) skew(id raft.NodeID) time.Duration {
+	s, ok := cl.sampleOf(id)
+	v := cl.pollClocks()
+	if !ok || !cl.clock.readable() || !cl.clock.running || !v.quorum {
 		return 0
 	}
 	// A slow network delays a follower's cluster time, so some voter's clock must confirm the difference.
-	now := min(max(r.clusterTime(), v.lo), v.hi)
+	now := min(max(cl.clusterTime(), v.lo), v.hi)
 	ahead := max(s.wall-max(now, v.slowest), 0)
 	behind := max(min(now, v.fastest)-s.wall-raft.Time(s.roundTrip), 0)
 	return time.Duration(ahead - behind).Round(time.Millisecond)
 }
 
 // checkOwnClock logs when this node's wall clock becomes wrong, and when that ends.
-func (r *Replica) checkOwnClock() {
-	if !r.clock.readable() || !r.pollClocks().quorum {
+func (cl *clocks) checkOwnClock() {
+	if !cl.clock.readable() || !cl.pollClocks().quorum {
 		return
 	}
-	warning := clockWarning(r.clockSkew(r.cfg.Raft.ID))
+	warning := clockWarning(cl.skew(cl.cfg.Raft.ID))
 	switch {
-	case warning != "" && !r.walls.warned:
-		r.log.Warn(warning)
-	case warning == "" && r.walls.warned:
-		r.log.Info("the system clock agrees with the cluster again")
+	case warning != "" && !cl.walls.warned:
+		cl.log.Warn(warning)
+	case warning == "" && cl.walls.warned:
+		cl.log.Info("the system clock agrees with the cluster again")
 	}
-	r.walls.warned = warning != ""
+	cl.walls.warned = warning != ""
 }
 
 // clockWarning describes a skew above MaxClockSkew, and returns "" for a smaller one.

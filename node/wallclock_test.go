@@ -274,7 +274,7 @@ func TestFailoverDoesNotCatchUpLostTime(t *testing.T) {
 	c.write(1)
 	c.pass(time.Second)
 	const lost = 800 * time.Millisecond
-	c.host(1).r.clock.now -= raft.Time(lost)
+	c.host(1).r.clocks.clock.now -= raft.Time(lost)
 	c.cut = func(from, to raft.NodeID) bool { return from == 1 && to == 3 }
 	c.write(1)
 	c.host(1).down = true
@@ -347,7 +347,7 @@ func TestWriteAfterAPauseGetsTheCurrentTime(t *testing.T) {
 		c := newClockCluster(t, 1)
 		c.write(1)
 		h := c.host(1)
-		at := h.r.clock.mono
+		at := h.r.clocks.clock.mono
 		h.r.Handle(Tick{At: at, Wall: c.wall})
 		h.r.beginTurn(at + pause)
 		h.client().submit("w")

@@ -177,7 +177,7 @@ func TestReportsThatDoNotCount(t *testing.T) {
 	if h.wantDiffer(); len(c.fatals()) > 0 || h.r.Status().AgreedIndex != 0 {
 		t.Errorf("%v stop, agreed at %d, and nobody heard anything", c.fatals(), h.r.Status().AgreedIndex)
 	}
-	at := h.r.compare.points[len(h.r.compare.points)-1].index
+	at := h.r.verifier.points[len(h.r.verifier.points)-1].index
 	say := func(from raft.NodeID, rep report) {
 		h.r.Handle(Packet{From: from, Bytes: appendReport(appendPacket(nil, packetReport, 9), rep)})
 		h.r.Flush()
@@ -190,8 +190,8 @@ func TestReportsThatDoNotCount(t *testing.T) {
 		say(2, report{index: at + 200 + i, level: 1})
 	}
 	say(3, report{index: at, level: 1, hash: [16]byte{2}}) // long forgotten
-	if len(c.fatals()) > 0 || len(h.r.compare.points) > maxPoints {
-		t.Errorf("%v stop, %d points are kept", c.fatals(), len(h.r.compare.points))
+	if len(c.fatals()) > 0 || len(h.r.verifier.points) > maxPoints {
+		t.Errorf("%v stop, %d points are kept", c.fatals(), len(h.r.verifier.points))
 	}
 	h.wantDiffer()
 
@@ -213,7 +213,7 @@ func TestJumpReportsNothing(t *testing.T) {
 	late.down = true
 	h.client().submit(strings.Split(strings.Repeat("x ", 20), " ")[:20]...)
 	c.tick(60)
-	at := h.r.compare.last
+	at := h.r.verifier.last
 	h.r.Handle(TakeSnapshot{Done: func(raft.SnapshotMeta, error) {}})
 	c.tick(20)
 	late.down = false
@@ -222,7 +222,7 @@ func TestJumpReportsNothing(t *testing.T) {
 	if late.metrics.Fetches.Load() != 1 || late.r.applied < at {
 		t.Fatalf("it did not jump: %d fetches, applied %d", late.metrics.Fetches.Load(), late.r.applied)
 	}
-	for _, p := range h.r.compare.points {
+	for _, p := range h.r.verifier.points {
 		if rep, ok := p.of(3); ok && rep.index == at {
 			t.Errorf("it reports on entry %d, which it never applied", at)
 		}
