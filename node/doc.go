@@ -1,6 +1,5 @@
-// Package node is one node around the core of package raft: it decides when
-// the core is fed and flushed, what becomes of each client's request, when
-// snapshots are taken, and which goroutine does what.
+// Package node runs one member of a cluster around the Raft core of package raft. It feeds the core, routes client
+// requests to the leader, applies committed entries, and takes and fetches snapshots.
 //
 //	Conn.Submit ──> inbox ──> Replica.Handle, Flush ──> raft
 //	Network ─────────^  ^            │
@@ -9,17 +8,15 @@
 //	                    │            ├─ Job ───> applier ─> Machine ──> Sink.Deliver
 //	                    └─ events ───┴─ fetch, save ─────> Snapshots
 //
-// A Replica is the whole mind of a node and has neither goroutine, channel nor
-// clock: production wraps it in goroutines (run.go, the only file with a go
-// statement), the simulator calls it from an event heap. What it drives is a
-// Driver: each call returns at once, each answer comes back as an Event.
+// To embed a node, call [New] with implementations of [Store], [Machine], [Snapshots] and [Network], then [Node.Run].
+// [Node.Connect] opens a client connection. The requests of a connection take effect in order, and each ends with one
+// of three outcomes: applied, not applied, or unknown.
 //
-// A request ends in one of three outcomes that are never merged: applied,
-// surely not applied, unknown. Requests of one connection take effect in their
-// order.
+// [Replica] holds the logic and has no goroutine, channel or clock. It starts I/O through a [Driver], whose methods
+// return immediately, and receives each result as an [Event]. [Node] runs a Replica in goroutines. The simulator
+// runs it from an event heap.
 //
-// The package knows no implementation of its ports (ports.go).
-//
-// Read ports.go and api.go first, then Replica, then pump.go, tickets.go,
-// apply.go, run.go and turns.go.
+// To read the source, start with ports.go and api.go, then replica.go. The request path is in pump.go, reads.go,
+// forwarding.go, serving.go and apply.go, and gate.go decides when a leader may propose. Four types own the
+// background work: snapshotter, clocks, members and verifier. All goroutines start in run.go.
 package node

@@ -204,15 +204,15 @@ func TestFreeSpaceDecidesWhenASnapshotIsDue(t *testing.T) {
 	for _, tc := range []struct {
 		name            string
 		free, log, left int // MiB: on the disk, since the last snapshot, of the data
-		due             bool
+		due             snapshotReason
 	}{
-		{"enough space", 4000, 200, 500, false},
-		{"enough space and a long log", 4000, 2000, 500, true},
-		{"tight", 900, 200, 500, true},
-		{"tight, with little to gain", 900, 20, 500, false},
-		{"low, and the data was deleted", 100, 1, 0, true},
-		{"low, and no snapshot fits", 250, 2000, 500, false},
-		{"nearly full, with a long log and little data", 30, 2000, 1, true},
+		{"enough space", 4000, 200, 500, notDue},
+		{"enough space and a long log", 4000, 2000, 500, dueBytes},
+		{"tight", 900, 200, 500, dueDiskSpace},
+		{"tight, with little to gain", 900, 20, 500, notDue},
+		{"low, and the data was deleted", 100, 1, 0, dueDiskSpace},
+		{"low, and no snapshot fits", 250, 2000, 500, notDue},
+		{"nearly full, with a long log and little data", 30, 2000, 1, dueBytes},
 	} {
 		_, h := longCluster(t)
 		r := h.r
@@ -221,7 +221,7 @@ func TestFreeSpaceDecidesWhenASnapshotIsDue(t *testing.T) {
 		r.snapshots.save.bytes, r.snapshots.save.frozenData, r.snapshots.save.dataBytes, r.snapshots.save.sinceBytes = data, data, uint64(tc.left)*mib, tc.log*mib
 		r.handed++
 		if due := r.snapshots.snapshotDue(r.core.Status(), false); due != tc.due {
-			t.Errorf("%s: due is %t", tc.name, due)
+			t.Errorf("%s: due for %q, want %q", tc.name, due, tc.due)
 		}
 	}
 }

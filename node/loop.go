@@ -79,7 +79,7 @@ func (l *Loop) Leave(err error) {
 	l.replica.Handle(Stop{Err: err})
 }
 
-// Replica is the mind behind the inbox. Only the owner of the Loop may use it.
+// Replica returns the replica that handles the events. Only the owner of the Loop may use it.
 func (l *Loop) Replica() *Replica { return l.replica }
 
 // Core is the protocol inside, for checks: whoever changes it breaks the node.

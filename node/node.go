@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/raft"
 )
 
-// Ports are the rooms around a node.
+// Ports are the dependencies of a node: its log, state machine, snapshot files and network.
 type Ports struct {
 	Store     Store
 	Machine   Machine // with the state of the newest snapshot

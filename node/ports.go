@@ -7,11 +7,9 @@ import (
 	"github.com/raftkv/raftkv/raft"
 )
 
-// The ports: what a node needs of the rooms around it. Each is met by one type
-// of its room (raftlog.Bolt, statemachine.Machine, snapshot.Dir,
-// transport.Transport) without either package knowing the other, and by a fake
-// in the simulator. The signatures therefore use raft's types and the standard
-// library's only.
+// This file declares the interfaces that a node depends on. raftlog.Bolt, statemachine.Machine, snapshot.Dir and
+// transport.Transport implement them without importing this package, and the simulator has fakes.
+// The signatures therefore use only types of package raft and the standard library.
 
 // Store keeps the log. Only the disk goroutine calls it. An error is final:
 // the outcome of that write is unknown and the process must end.

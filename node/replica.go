@@ -36,7 +36,7 @@ type Replica struct {
 	jobs       int  // at the applier
 	spare      []*Job
 	appliedAt  uint64    // tick at which the applier began its current job
-	handedTerm raft.Term // of that entry; 0 before the first one
+	handedTerm raft.Term // of the entry at handed; 0 before the first one
 	hash       [16]byte  // of the state at applied
 
 	// Requests.

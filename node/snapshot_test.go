@@ -471,7 +471,7 @@ func TestLargeSnapshotsAreSpacedByTheDataAndStaggered(t *testing.T) {
 		due := 0
 		for _, h := range c.hosts {
 			h.r.snapshots.save.dataBytes, h.r.snapshots.save.sinceBytes = uint64(tc.data), tc.logged
-			if h.r.snapshots.snapshotDue(h.r.core.Status(), false) {
+			if h.r.snapshots.snapshotDue(h.r.core.Status(), false) != notDue {
 				due++
 			}
 		}

@@ -8,24 +8,54 @@ import (
 	"github.com/raftkv/raftkv/raft"
 )
 
-func (sn *snapshotter) snapshotDue(s raft.Status, fetching bool) bool {
+// snapshotReason says why a snapshot is taken. It is logged.
+type snapshotReason string
+
+const (
+	notDue           snapshotReason = ""
+	dueOnRequest     snapshotReason = "requested"
+	dueForFollower   snapshotReason = "a follower needs a newer snapshot"
+	dueLogUnreadable snapshotReason = "the log is unreadable"
+	dueDiskSpace     snapshotReason = "it frees disk space"
+	dueLogMemory     snapshotReason = "the log fills its memory"
+	dueIdle          snapshotReason = "idle with a long log"
+	dueEntries       snapshotReason = "number of log entries"
+	dueBytes         snapshotReason = "size of the log"
+	dueLogLimit      snapshotReason = "the log nears its limit"
+)
+
+// snapshotDue returns the first reason for a snapshot that applies. fetching means that a follower is fetching one.
+func (sn *snapshotter) snapshotDue(s raft.Status, fetching bool) snapshotReason {
 	p := &sn.save
-	rested := sn.restedOnLongLog()
-	if (sn.tick < p.retryAt || sn.snapshotCannotFit()) && len(p.requested) == 0 || sn.handed <= p.meta.Last.Index {
-		return false
-	}
-	if len(p.requested) > 0 || sn.followerNeedsNewer(s) || sn.long.unreadable > p.meta.Last.Index || sn.snapshotFreesSpace() ||
-		sn.tailIsFull() && p.sinceBytes > sn.cfg.Raft.MaxRetainedBytes/8 {
-		return true
-	}
+	idle := sn.restedOnLongLog() // tracks the idle time, so it runs at every call
 	used, limit := sn.logBytes(), sn.logLimit()
-	if fetching && used < limit/4*3 {
-		return false
+	switch {
+	case sn.handed <= p.meta.Last.Index:
+		return notDue
+	case len(p.requested) > 0:
+		return dueOnRequest
+	case sn.tick < p.retryAt || sn.snapshotCannotFit():
+		return notDue
+	case sn.followerNeedsNewer(s):
+		return dueForFollower
+	case sn.long.unreadable > p.meta.Last.Index:
+		return dueLogUnreadable
+	case sn.snapshotFreesSpace():
+		return dueDiskSpace
+	case sn.tailIsFull() && p.sinceBytes > sn.cfg.Raft.MaxRetainedBytes/8:
+		return dueLogMemory
+	case fetching && used < limit/4*3: // the remaining reasons can wait for the fetch
+		return notDue
+	case idle:
+		return dueIdle
+	case sn.cfg.SnapshotEntries > 0 && p.since >= sn.staggered(sn.snapshotEntries()):
+		return dueEntries
+	case sn.cfg.SnapshotBytes > 0 && p.sinceBytes >= sn.staggered(sn.snapshotBytes()):
+		return dueBytes
+	case used > limit/2 && p.sinceBytes > limit/8:
+		return dueLogLimit
 	}
-	return rested || sn.cfg.SnapshotEntries > 0 && p.since >= sn.staggered(sn.snapshotEntries()) ||
-		sn.cfg.SnapshotBytes > 0 && p.sinceBytes >= sn.staggered(sn.snapshotBytes()) ||
-		// The retained log nears its bound, and the part behind a new snapshot could go.
-		used > limit/2 && p.sinceBytes > limit/8
+	return notDue
 }
 
 // snapshotBytes returns how much log makes a snapshot due. For a large state it is twice its size, so that snapshots add

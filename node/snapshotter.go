@@ -44,6 +44,7 @@ type saveState struct {
 	dueData  uint64
 
 	running  bool
+	reason   snapshotReason
 	thawing  bool   // the running snapshot is being aborted
 	frozenAt uint64 // tick
 	took     uint64 // ticks that the newest snapshot took
@@ -94,8 +95,10 @@ func (sn *snapshotter) maintain(s raft.Status) {
 			sn.view.thawView()
 			sn.log.Warn("a snapshot timed out and was aborted", "ticks", ticks)
 		}
-	case sn.snapshotDue(s, fetching):
-		sn.freeze()
+	default:
+		if reason := sn.snapshotDue(s, fetching); reason != notDue {
+			sn.freeze(reason)
+		}
 	}
 	sn.trim(s, fetching)
 }
@@ -109,8 +112,9 @@ func dataBytesOf(m Machine) uint64 {
 }
 
 // freeze starts a snapshot.
-func (sn *snapshotter) freeze() {
+func (sn *snapshotter) freeze(reason snapshotReason) {
 	p := &sn.save
+	p.reason = reason
 	p.running, p.thawing, p.frozenAt = true, false, sn.tick
 	p.saving, p.requested = p.requested, nil
 	p.due, p.dueBytes, p.dueData = p.since, p.sinceBytes, p.dataBytes
@@ -138,7 +142,7 @@ func (sn *snapshotter) onSaved(ev Saved) {
 	} else {
 		p.failures, p.retryAt, p.took = 0, 0, sn.tick-p.frozenAt
 		sn.metrics.Snapshots.Add(1)
-		sn.log.Info("snapshot saved", "last", ev.Meta.Last.String(), "bytes", ev.Bytes)
+		sn.log.Info("snapshot saved", "last", ev.Meta.Last.String(), "bytes", ev.Bytes, "reason", string(p.reason))
 		if ev.Meta.Last.Index > p.meta.Last.Index {
 			sn.setNewest(ev.Meta, ev.Bytes)
 			p.frozenData = p.dueData
@@ -165,7 +169,7 @@ func (sn *snapshotter) startRequested() {
 			f(p.meta, nil) // nothing happened since
 		}
 	default:
-		sn.freeze()
+		sn.freeze(dueOnRequest)
 	}
 }
 

@@ -59,8 +59,8 @@ var collectionMutants = []mutant{
 	{"what stands before the data of a backup is believed", "any byte of a backup that is changed is found", "internal/backup/backup.go", []edit{
 		{"	if crc32.Checksum(body, castagnoli) != sum {\n", "	if crc32.Checksum(body, castagnoli) != sum && false {\n"},
 	}, []string{"internal/backup TestDamage"}},
-	{"a snapshot on demand is the newest there is", "a backup holds what was acknowledged before it", "node/policy.go", []edit{
-		{"	case r.handed <= p.meta.Last.Index:\n		done := p.wanted\n", "	case p.meta.Last.Index > 0:\n		done := p.wanted\n"},
+	{"a snapshot on demand is the newest there is", "a backup holds what was acknowledged before it", "node/snapshotter.go", []edit{
+		{"	case sn.handed <= p.meta.Last.Index:\n", "	case p.meta.Last.Index > 0:\n"},
 	}, []string{replicas}},
 	{"reads see expired fields", "a hash field is invisible from its deadline on", "statemachine/internal/store/keys.go", []edit{
 		{"live && s.FieldsDue(it)", "false"},

@@ -4,26 +4,26 @@ package mutants
 const replicas = "sim TestReplicas"
 
 var nodeMutants = []mutant{
-	{"no log is kept for an absent follower", "a follower gets only what it missed", "node/policy.go", []edit{
-		{"case r.logIsLong() && !tight:", "case false:"},
+	{"no log is kept for an absent follower", "a follower gets only what it missed", "node/retention.go", []edit{
+		{"case sn.logIsLong() && !tight:", "case false:"},
 	}, []string{"node TestLogStaysForAnAbsentFollower"}},
-	{"an unreadable log is not replaced", "after a failed read the leader offers a snapshot", "node/policy.go", []edit{
-		{" || r.long.unreadable > p.meta.Last.Index", ""},
+	{"an unreadable log is not replaced", "after a failed read the leader offers a snapshot", "node/snapshotdue.go", []edit{
+		{"case sn.long.unreadable > p.meta.Last.Index:", "case false:"},
 	}, []string{"node TestUnreadableLog"}},
 	{"a failed replay is retried", "a node that cannot read its own log exits", "node/longlog.go", []edit{
-		{"case from > r.handed:", "case false:"},
+		{"case from > sn.handed:", "case false:"},
 	}, []string{"node TestUnreadableLog"}},
 	{"a follower releases its log without limit", "a follower that takes no snapshots cannot fill its disk", "node/longlog.go", []edit{
-		{" || !r.leads() && r.logBytes() > r.logLimit()", ""},
+		{" || !sn.leads() && sn.logBytes() > sn.logLimit()", ""},
 	}, []string{"node TestFollowerWithoutSnapshots"}},
 	{"wrong entries from the disk are read again", "a read that returns other entries counts as failed", "node/longlog.go", []edit{
-		{"ev.Err = r.core.Loaded(", "_ = r.core.Loaded("},
+		{"ev.Err = sn.core.Loaded(", "_ = sn.core.Loaded("},
 	}, []string{"node TestWrongEntriesFromDisk"}},
 	{"a read of compacted entries raises an alarm", "a read of compacted entries is ignored", "node/longlog.go", []edit{
-		{" || from <= r.core.Status().Base.Index", ""},
+		{" || from <= sn.core.Status().Base.Index", ""},
 	}, []string{"node TestFailedReadOfCompactedEntries"}},
 	{"unsealed entries fill the memory", "entries that cannot be released are compacted", "node/longlog.go", []edit{
-		{"return r.logIsLong() && r.core.LogBytes() > most", "return false && r.core.LogBytes() > most"},
+		{"return sn.logIsLong() && sn.core.LogBytes() > most", "return false && sn.core.LogBytes() > most"},
 	}, []string{"node TestUnsealedLog"}},
 	{"each write waits for a hung snapshot", "a snapshot that hangs does not stop writes", "node/pace.go", []edit{
 		{"p.stalled = p.stalled || ", "p.stalled = "},
@@ -38,19 +38,19 @@ var nodeMutants = []mutant{
 		{"a.pacer.strictNext = true", ""},
 	}, []string{"node TestOnlyARetriedSnapshot"}},
 	{"the log is long at any level", "an older binary can load the log", "node/longlog.go", []edit{
-		{" && r.level.inForce >= r.cfg.LongLogLevel", ""},
+		{" && sn.level.inForce >= sn.cfg.LongLogLevel", ""},
 	}, []string{"node TestLogStaysShortBelowItsLevel"}},
-	{"snapshots are not spaced by the data", "a snapshot is due when the log is as large as the data", "node/policy.go", []edit{
+	{"snapshots are not spaced by the data", "a snapshot is due when the log is as large as the data", "node/snapshotdue.go", []edit{
 		{"most = min(max(most, size), math.MaxInt/8)", ""},
 	}, []string{"node TestLongLogSpacesSnapshots"}},
-	{"a quiet node keeps its long log", "a snapshot is due after a quiet minute", "node/policy.go", []edit{
-		{"return rested || ", "return rested && false || "},
+	{"a quiet node keeps its long log", "a snapshot is due after a quiet minute", "node/snapshotdue.go", []edit{
+		{"case idle:", "case idle && false:"},
 	}, []string{"node TestQuietNode"}},
-	{"low space causes no snapshot", "space: deleting data frees the disk", "node/policy.go", []edit{
-		{" || r.snapshotFreesSpace()", ""},
+	{"low space causes no snapshot", "space: deleting data frees the disk", "node/snapshotdue.go", []edit{
+		{"case sn.snapshotFreesSpace():", "case false:"},
 	}, []string{"node TestFreeSpaceDecides"}},
-	{"a snapshot fills the disk", "space: the reserve stays for votes and deletes", "node/policy.go", []edit{
-		{" || r.snapshotCannotFit()", ""},
+	{"a snapshot fills the disk", "space: the reserve stays for votes and deletes", "node/snapshotdue.go", []edit{
+		{" || sn.snapshotCannotFit()", ""},
 	}, []string{"node TestFreeSpaceDecides"}},
 	{"a replaced write counts as applied", "outcomes: applied, surely not applied and unknown are never merged", "node/tickets.go", []edit{
 		{"		if entries[id.Index-first.Index].Term == id.Term {\n			return isApplied\n		}\n		return isReplaced", "		return isApplied"},
@@ -59,7 +59,7 @@ var nodeMutants = []mutant{
 		{"	if v == isReplaced {", "	if v != isApplied {"},
 	}, []string{"node TestJumpedWriteIsUnknown"}},
 	{"the loss of leadership ends writes as not applied", "outcomes: a ticket outlives the loss of leadership", "node/replica.go", []edit{
-		{"	if was.Leader != s.Leader || was.Term != s.Term {\n		r.noteLeadershipEnded", "	if was.Leader != s.Leader || was.Term != s.Term {\n		for r.tickets.q.len() > 0 {\n			k := r.tickets.q.pop()\n			r.refuse(&k.op, ErrLostLead)\n		}\n		r.noteLeadershipEnded"},
+		{"	if was.Leader != s.Leader || was.Term != s.Term {\n		r.members.onLeaderChanged", "	if was.Leader != s.Leader || was.Term != s.Term {\n		for r.tickets.q.len() > 0 {\n			k := r.tickets.q.pop()\n			r.refuse(&k.op, ErrLostLead)\n		}\n		r.members.onLeaderChanged"},
 	}, []string{"node TestShutdownWaitsForAChange"}},
 	{"a write that ran out of time did nothing", "outcomes: a deadline is unknown", "node/pump.go", []edit{
 		{"	r.tickets.expire(r.tick, r.core.Commit(), func(o *op) { r.unknown(o, ErrTimeout) })", "	r.tickets.expire(r.tick, r.core.Commit(), func(o *op) { r.refuse(o, ErrTimeout) })"},
@@ -79,7 +79,7 @@ var nodeMutants = []mutant{
 	{"forwards overtake each other", "a connection has one forward under way at most", "node/forwarding.go", []edit{
 		{"	if l.writes > 0 {\n		return false // the next forward goes when this one has ended\n	}\n", ""},
 	}, []string{"node TestLostLinkIsUnknown"}},
-	{"an answer to an earlier boot counts", "an answer to an earlier boot means nothing to the present one", "node/forwarding.go", []edit{
+	{"an answer to an earlier boot counts", "an answer to an earlier boot means nothing to the present one", "node/replica.go", []edit{
 		{"	case packetReplies:\n		if boot == r.fwd.boot {", "	case packetReplies:\n		if boot != 0 {"},
 	}, []string{"node TestAnswerToAnEarlierBoot"}},
 	{"a read id is used again", "reads: a fresh id at each attempt", "node/reads.go", []edit{
@@ -128,28 +128,28 @@ var nodeMutants = []mutant{
 		{"if step > c.maxStep {", "if false {"},
 	}, []string{"node TestLogClock"}},
 	{"every new leader trusts wall clocks", "a running log clock never jumps", "node/clock.go", []edit{
-		{"r.clock.running = r.clock.running && r.exchangesClocks()", "r.clock.now = max(r.clock.now, r.clock.wall())"},
+		{"cl.clock.running = cl.clock.running && cl.exchangesClocks()", "cl.clock.now = max(cl.clock.now, cl.clock.wall())"},
 	}, []string{"node TestMinorityOfWrongClocksHasNoEffect", "sim TestClockStepsEndNoTTLEarly"}},
 	{"downtime is measured by one clock", "a minority of clocks has no effect", "node/clock.go", []edit{
 		{"min(v.lo-raft", "min(c.wall()-raft"},
 	}, []string{"node TestMinorityOfWrongClocksHasNoEffect"}},
 	{"downtime is measured without the offset", "log time is wall time minus the offset", "node/clock.go", []edit{
-		{"v.lo-raft.Time(r.walls.offset)", "v.lo"},
+		{"v.lo-raft.Time(cl.walls.offset)", "v.lo"},
 	}, []string{"node TestFullRestartCountsDowntimeAndKeepsTheOffset"}},
 	{"log time slews by 10 %", "a running log clock slews by at most 0.1 %", "node/clock.go", []edit{
 		{"slewDivisor = 1000", "slewDivisor = 10"},
 	}, []string{"node TestSmallClockErrorIsSlewed"}},
 	{"a follower keeps a clock that is ahead of its log", "log time never gains time", "node/clock.go", []edit{
-		{"if r.core.Role() == raft.Leader {", "if true {"},
+		{"if cl.core.Role() == raft.Leader {", "if true {"},
 	}, []string{"node TestTruncatedEntriesDoNotMoveLogTime"}},
 	{"a write gets the time from before a pause", "log time never gains time", "node/clock.go", []edit{
-		{"	r.clock.turn(now)\n", ""},
+		{"	cl.clock.turn(mono)\n", ""},
 	}, []string{"node TestWriteAfterAPauseGetsTheCurrentTime"}},
 	{"the clock of another log is adopted", "log time never gains time", "node/clockexchange.go", []edit{
 		{"case p.base != c.base:", "case false:"},
 	}, []string{"node TestFailoverDoesNotCatchUpLostTime"}},
 	{"log clocks are not exchanged", "idle time survives a rolling restart", "node/clockexchange.go", []edit{
-		{"	r.adoptClock(from, p)\n", ""},
+		{"	cl.adoptClock(from, p)\n", ""},
 	}, []string{"node TestIdleTimeSurvivesARollingRestart"}},
 	{"cluster time is corrected without a quorum", "a minority of clocks has no effect", "node/wallclock.go", []edit{
 		{"= n >= q, min", "= true, min"},
@@ -161,22 +161,22 @@ var nodeMutants = []mutant{
 		{"s.wall+raft.Time(s.roundTrip)", "s.wall"},
 	}, []string{"node TestDelayedClockAnswersAreNoSkew"}},
 	{"the offset changes during a script", "nothing comes between a script and what it saw", "node/wallclock.go", []edit{
-		{" || r.pauses()", ""},
+		{"index, ok := cl.proposeOwn(", "open := &env{core: cl.core, soft: cl.soft}\n	index, ok := open.proposeOwn("},
 	}, []string{"node TestOffsetWaitsForScripts"}},
 	{"absolute expiry ignores the offset", "clients see cluster time", "statemachine/expiry.go", []edit{
 		{`return s.toLog(c.Num), ""`, `return c.Num, ""`},
 	}, []string{"statemachine TestClientsSeeOnlyClusterTime"}},
-	{"a snapshot that failed drops the log", "only a durable snapshot lets the log drop its prefix", "node/policy.go", []edit{
-		{"if ev.Err != nil {\n		p.failures++\n		p.notAt", "if ev.Err != nil {\n		r.core.Compact(raft.SnapshotMeta{Last: raft.EntryID{Term: r.soft.Term, Index: r.applied}, Config: r.membership}, r.applied)\n		p.failures++\n		p.notAt"},
+	{"a snapshot that failed drops the log", "only a durable snapshot lets the log drop its prefix", "node/snapshotter.go", []edit{
+		{"if ev.Err != nil {\n		p.failures++\n		p.retryAt", "if ev.Err != nil {\n		sn.core.Compact(raft.SnapshotMeta{Last: raft.EntryID{Term: sn.soft.Term, Index: sn.applied}, Config: sn.membership}, sn.applied)\n		p.failures++\n		p.retryAt"},
 	}, []string{"node TestFailedSaveIsTriedAgain"}},
-	{"a failed fetch is installed", "a snapshot is durable before it is adopted", "node/policy.go", []edit{
+	{"a failed fetch is installed", "a snapshot is durable before it is adopted", "node/snapshotfetch.go", []edit{
 		{"	f.running = false\n	if ev.Err != nil {\n", "	f.running = false\n	if ev.Err != nil && ev.Meta.Last.Index == 0 {\n"},
 	}, []string{"node TestFailedFetchIsTriedAgain"}},
-	{"a snapshot is fetched before the last one is restored", "one snapshot is kept, and the applier may not have read it yet", "node/policy.go", []edit{
-		{"!f.running && !f.restoring &&", "!f.running &&"},
+	{"a snapshot is fetched before the last one is restored", "one snapshot is kept, and the applier may not have read it yet", "node/snapshotfetch.go", []edit{
+		{"return !sn.installing() &&", "return !sn.fetch.running &&"},
 	}, []string{"node TestNothingIsFetchedBeforeTheLastIsRestored"}},
-	{"the state is not replaced by an installed snapshot", "an installed snapshot replaces the state before later entries", "node/policy.go", []edit{
-		{"	if replace {\n		r.install(ev.Meta)\n	}", "	_ = replace"},
+	{"the state is not replaced by an installed snapshot", "an installed snapshot replaces the state before later entries", "node/replica.go", []edit{
+		{"			r.install(ev.Meta)\n", ""},
 	}, []string{"node TestOutcomesAreTrue full"}},
 	{"low space refuses deletes as well", "space: reads and deletes go on", "node/space.go", []edit{
 		{"	return r.core.LowSpace() && (r.cfg.Frees == nil || !r.cfg.Frees(cmd))", "	return r.core.LowSpace()"},
@@ -190,8 +190,8 @@ var nodeMutants = []mutant{
 	{"who comes takes the room of who waits", "writes get room in the order in which they wait", "node/replica.go", []edit{
 		{"	slices.Reverse(r.dirty[:came])\n	slices.Reverse(r.dirty[came:])\n	slices.Reverse(r.dirty)\n", "	_ = came\n"},
 	}, []string{"node TestWritesSlowDownBeforeTheBound"}},
-	{"a shutdown loses what was proposed", "shutdown: what is open is waited for", "node/admin.go", []edit{
-		{"r.waiting+r.writes+r.reads+r.serve.open+r.changes+len(r.transfers) > 0 {", "r.waiting+r.reads+len(r.transfers) > 0 {"},
+	{"a shutdown loses what was proposed", "shutdown: what is open is waited for", "node/shutdown.go", []edit{
+		{"r.waiting+r.writes+r.reads+r.serve.open+r.members.pending() > 0 {", "r.waiting+r.reads+len(r.members.transfers) > 0 {"},
 	}, []string{"node TestShutdownWaitsForAChange"}},
 	{"ready before the log is replayed", "no reads before what was acknowledged is applied again", "node/replica.go", []edit{
 		{"	serves := !r.closing && r.applied >= r.bootAt && inTouch", "	serves := !r.closing && inTouch"},
@@ -200,10 +200,10 @@ var nodeMutants = []mutant{
 	{"ready before catching up", "a node is ready only once it has applied what the leader had committed", "node/replica.go", []edit{
 		{"	ready := r.trackCatchUp(inTouch) && serves", "	ready := serves"},
 	}, []string{"node TestNotReadyUntilTheLeadersCommitIsApplied"}},
-	{"a state that differs from the majority goes on", "a minority against an agreeing majority stops", "node/compare.go", []edit{
+	{"a state that differs from the majority goes on", "a minority against an agreeing majority stops", "node/verifier.go", []edit{
 		{"case most >= need && own.hash != right:", "case false && own.hash != right:"},
 	}, []string{"node TestDivergedMinorityStops"}},
-	{"half of the voters are a majority", "a majority of all voters, not of those that answered", "node/compare.go", []edit{
+	{"half of the voters are a majority", "a majority of all voters, not of those that answered", "node/verifier.go", []edit{
 		{"	need, missing, most := len(voters)/2+1, 0, 0", "	need, missing, most := len(voters)/2, 0, 0"},
 	}, []string{"node TestDivergedMinorityStops"}},
 	{"entries without a ticket are applied at another time", "the state hash is equal at equal index", "node/apply.go", []edit{

@@ -31,13 +31,13 @@ var scriptMutants = []mutant{
 		{"	if outer.Op == OpEffects {", "	if false {"},
 	}, []string{"statemachine TestScriptsAndTheLog"}},
 	{"a write comes between a script and what it saw", "while scripts wait nothing new is proposed", "node/pump.go", []edit{
-		{"	case r.scripts.closed:\n		r.batcher", "	case false:\n		r.batcher"},
+		{"	case r.gate.closed:\n		r.batcher", "	case false:\n		r.batcher"},
 	}, []string{"node TestNothingComesBetweenAScriptAndWhatItSaw"}},
 	{"a forwarded write comes between", "while scripts wait nothing new is proposed", "node/serving.go", []edit{
-		{"			if r.scripts.closed && !r.forwardJoinsScripts(f) {", "			if false {"},
+		{"			if r.gate.closed && !r.forwardJoinsScripts(f) {", "			if false {"},
 	}, []string{"node TestNothingComesBetweenAScriptAndWhatItSaw"}},
-	{"an entry of the node's own comes between", "while scripts wait nothing new is proposed", "node/scripts.go", []edit{
-		{"	return r.scripts.closed\n", "	return false\n"},
+	{"an entry of the node's own comes between", "while scripts wait nothing new is proposed", "node/gate.go", []edit{
+		{"	if e.gate.closed {", "	if false {"},
 	}, []string{"node TestNothingComesBetweenAScriptAndWhatItSaw"}},
 	{"scripts run before all is applied", "scripts see all that was proposed before them", "node/scripts.go", []edit{
 		{"	if r.applied != last.Index || r.batcher", "	if r.batcher"},

@@ -82,7 +82,7 @@ var simMutants = []mutant{
 	{"a read is asked again without its successors", "reads of a connection never go back", "node/forwarding.go", []edit{
 		{"x.conn == o.conn && x.seq < o.seq", "false"},
 	}, []string{"node TestReadAskedAgainIsNotOvertakenByItsSuccessor"}},
-	{"a failed save leaves nothing due", "a full log is compacted in the end", "node/policy.go", []edit{
+	{"a failed save leaves nothing due", "a full log is compacted in the end", "node/snapshotter.go", []edit{
 		{"p.since+p.due, p.sinceBytes+p.dueBytes", "p.since, p.sinceBytes"},
 	}, []string{"node TestFailedSaveOfAFullLogIsTriedAgain"}},
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // snapshotByBytes takes snapshots at the log size at which raftkv does with its default settings (snapshotBytes and
-// staggered in node/policy.go). The library's own trigger counts entries, and is checked only every few minutes.
+// staggered in node/snapshotdue.go). The library's own trigger counts entries, and is checked only every few minutes.
 // The rank is this node's index among the members.
 func snapshotByBytes(r *raft.Raft, f *fsm, rank int) {
 	for range time.Tick(100 * time.Millisecond) {
