@@ -20,7 +20,7 @@ import (
 //	readTell :       item = id reason index
 //	probe    :       item = id term
 //	probeReply :     item = id index
-//	report   :       item = index level hash(16), see verifier.go; boot is the sender's
+//	report   :       item = index level hash(16), see compare.go; boot is the sender's
 //	clock    : flags askedAt wall now base, see clockexchange.go
 //	health   : good(1) priority, see health.go; boot is the sender's
 //
