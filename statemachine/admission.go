@@ -23,7 +23,7 @@ func requeueLevel(c *Command) uint32 {
 }
 
 // admission tracks the memory of the running command, transaction or script.
-// The zero value admits everything: a script's effects and the commands of waiters were admitted before.
+// The zero value admits everything: a script's effects were admitted before.
 type admission struct {
 	checked  bool
 	script   bool  // a script outside a transaction: as in Redis, it can catch the OOM error
@@ -33,13 +33,22 @@ type admission struct {
 	demand   int64 // the growth that the hard limit refused, or 0
 	undo     undoCost
 
-	storing *Command // the running write, if it is charged its computed result
+	storing *Command // the running write, if its handler charges what it adds
+	serving bool     // blocked commands run. They were admitted before, but the hard limit bounds what XREADGROUP delivers
+
+	unevicted int64 // size of the state before anything was evicted for a transaction
+	ran       int   // commands of the transaction that have run
+
+	// See pendinglimit.go.
+	allowances []int64 // of each XREADGROUP of the transaction
+	replaySeq  uint64  // the Seq with which the last XREADGROUP that was limited does the same again, or 0
 }
 
 func (m *Machine) beginAdmission() {
 	m.admission = admission{}
 	if m.st.memory.Limit() > 0 {
-		m.admission = admission{checked: true, start: m.st.used()}
+		used := m.st.used()
+		m.admission = admission{checked: true, start: used, unevicted: used}
 	}
 }
 
@@ -51,20 +60,23 @@ func (m *Machine) admit(c *Command) bool {
 	}
 	a.storing = nil
 	check := growth.check(c)
-	if check == checkNothing {
+	need, grows, evicted := int64(0), check == checkLimit, m.evicted
+	switch {
+	case growth.computed(s.level):
+		if a.storing = c; !grows {
+			return true
+		}
+	case check == checkNothing:
 		return true
-	}
-	need, grows := int64(0), check == checkLimit
-	if growth.computed && s.level >= reclaimLevel {
-		a.storing = c
-	} else {
+	default:
 		need = growth.bytes(s, c)
 	}
 	exhausted := m.evictFor(need, c)
 	if check == checkInside {
 		return true // its commands are checked as they run
 	}
-	if grows && !a.admitted && (exhausted || m.Memory().Full()) {
+	madeRoom := s.level >= growthLevel && m.evicted != evicted // even if that took the last candidate
+	if grows && !a.admitted && !madeRoom && (exhausted || m.Memory().Full()) {
 		m.outOfMemory++
 		if !a.script {
 			m.refused = OutOfMemory
@@ -77,15 +89,25 @@ func (m *Machine) admit(c *Command) bool {
 
 // admitResult reports whether the memory limit lets a STORE command replace old, which may be nil, by its result.
 func (ex *executor) admitResult(old *item, key []byte, result collection.Content) bool {
-	c := ex.admission.storing
-	if c == nil {
-		return true
+	return ex.admission.storing == nil || ex.admitBytes(max(store.FootprintOf(key, result)-ex.freedBy(old), 0))
+}
+
+// freedBy returns the memory that replacing an item, which may be nil, frees at once.
+func (ex *executor) freedBy(old *item) int64 {
+	if old == nil || ex.st.Revocable() { // it is kept for a rollback
+		return 0
 	}
-	need := store.FootprintOf(key, result)
-	if old != nil && !ex.st.Revocable() { // otherwise it is kept for a rollback
-		need = max(need-old.Footprint(), 0)
-	}
-	if ex.evictFor(need, c) {
+	return old.Footprint()
+}
+
+// charge reports whether the memory limit lets the running write add need bytes. It may evict keys that
+// the write does not name. It is for handlers whose row has growthRule.computedFrom, before they change anything.
+func (ex *executor) charge(need int64) bool {
+	return need <= 0 || ex.admission.storing == nil || ex.admitBytes(need)
+}
+
+func (ex *executor) admitBytes(need int64) bool {
+	if ex.evictFor(need, ex.admission.storing) {
 		ex.outOfMemory++
 		return false
 	}
@@ -125,7 +147,7 @@ func (v *View) Admit(allowOOM bool) bool {
 
 // keptLimit returns how many bytes of results a session may keep, given the size of its newest.
 // Refused writes have results too, so above the hard limit sessions stop growing once they have
-// used up a share of their own. The newest result stays: it may be the only copy of a popped element.
+// used up a share of their own. The newest result may be the only copy of a popped element, and stays up to twice that share.
 func (s *state) keptLimit(e *session, newest int) int64 {
 	const least = 1 << 10
 	all := s.sessionBytes
@@ -133,6 +155,9 @@ func (s *state) keptLimit(e *session, newest int) int64 {
 		all += s.below.sessionBytes
 	}
 	if all > s.memory.Capacity/8 && s.used() > s.memory.hardLimit() {
+		if s.level >= growthLevel && all > s.memory.Capacity/4 {
+			newest = 0
+		}
 		return min(max(e.bytes, least, int64(newest)+resultOverhead), s.limits.SessionResultBytes)
 	}
 	return s.limits.SessionResultBytes

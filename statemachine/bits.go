@@ -19,7 +19,7 @@ const maxBit = codec.MaxValueBytes * 8
 func init() {
 	register([]operation{
 		{op: OpSetBit, name: "setbit", level: 1, class: classWrite, flags: FlagOne, least: 1, most: 1, strings: firstKey,
-			edits: firstKey, growth: adds(bitGrowth), undo: undoArguments, run: (*executor).setBit},
+			edits: firstKey, growth: extends(bitOffset), undo: undoArguments, run: (*executor).setBit},
 		{op: OpBitOp, name: "bitop", level: 1, class: classWrite, least: 2, most: unbounded, strings: sourceKeys,
 			edits: noKeys, growth: adds(longestSource), undo: undoKey, run: (*executor).bitOp},
 		{op: OpBitField, name: "bitfield", level: 1, class: classWrite, least: 1, most: unbounded, strings: firstKey,

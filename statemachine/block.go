@@ -99,7 +99,7 @@ func (m *Machine) transaction(c *Command, commands [][]byte, dst []byte) []byte 
 		// changes as they happen, and carries out the removals that the first one deferred.
 		s.restart()
 		admitted, counter := m.admission, m.onLookup
-		m.admission, m.steps, m.onLookup = admission{}, steps, nil
+		m.admission, m.steps, m.onLookup = admission{allowances: admitted.allowances}, steps, nil
 		dst = m.runAll(commands[:n], dst[:first])
 		m.admission, m.onLookup = admitted, counter
 	}
@@ -122,6 +122,7 @@ func (m *Machine) runUntilRefused(commands [][]byte, dst []byte) []byte {
 	start := len(dst)
 	m.refused = ""
 	for i := 0; i < len(commands) && m.refused == ""; i++ {
+		m.admission.ran++
 		switch err := m.nested.Decode(commands[i]); {
 		case err != nil:
 			dst = appendErrorf(dst, "ERR %v", err)

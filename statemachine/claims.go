@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
@@ -98,6 +99,9 @@ func (ex *executor) xclaim(c *Command, it *item, dst []byte) []byte {
 	if !changes {
 		return appendArray(dst, 0)
 	}
+	if ex.admission.storing != nil && !ex.charge(claimGrowth(it.Stream(), &g, &x, c.Args[2], ids, now)) {
+		return appendError(dst, OutOfMemory)
+	}
 	p, joined := ex.newPage(0), false
 	ex.editGroups(it, c.Args[0], "", func(s *stream.Stream) {
 		if g.Last.Less(x.last) {
@@ -122,6 +126,22 @@ func (ex *executor) xclaim(c *Command, it *item, dst []byte) []byte {
 		ex.st.noted(it, "xgroup-createconsumer", store.OfStreams)
 	}
 	return p.append(dst)
+}
+
+// claimGrowth returns what an XCLAIM adds: the consumer, and the entries that FORCE makes pending.
+func claimGrowth(s *stream.Stream, g *stream.Group, x *claim, consumer []byte, ids []stream.ID, now int64) (bytes int64) {
+	entries, join := s.Finder(), joinBytes(s, g, consumer)
+	if join == 0 && !x.force {
+		return 0
+	}
+	for _, id := range ids {
+		if d, _, v := claimVerdict(s, entries, g, x, id, now); v == takeIt {
+			if bytes, join = bytes+join, 0; d.To == nil {
+				bytes += pendingBytes
+			}
+		}
+	}
+	return bytes
 }
 
 // claimant is enlist, and tells whether it made a consumer now or before.
@@ -230,6 +250,9 @@ func (ex *executor) xautoClaim(c *Command, it *item, dst []byte) []byte {
 			return true
 		})
 	})
+	if len(taken) > 0 && !ex.charge(joinBytes(s, &g, c.Args[2])) {
+		return appendError(dst, OutOfMemory)
+	}
 	if len(taken)+len(lost) > 0 {
 		event := ""
 		if _, there := s.Consumer(&g, c.Args[2]); !there && len(taken) > 0 {
@@ -258,6 +281,7 @@ func (ex *executor) xpending(c *Command, it *item, dst []byte) []byte {
 	if !there {
 		return appendNoKey(dst, c.Args[0], c.Args[1])
 	}
+	start := len(dst)
 	dst = appendInt(appendArray(dst, 4), int64(g.Pending))
 	if g.Pending == 0 {
 		return appendNil(appendNil(appendNil(dst)))
@@ -268,15 +292,13 @@ func (ex *executor) xpending(c *Command, it *item, dst []byte) []byte {
 		return false
 	})
 	dst = appendID(dst, s.LastPending(&g))
-	var busy []stream.Consumer
-	for _, x := range s.Members(&g) {
-		if x.Pending > 0 {
-			busy = append(busy, x)
-		}
-	}
+	busy := slices.DeleteFunc(s.Members(&g), func(x stream.Consumer) bool { return x.Pending == 0 })
 	dst = appendArray(dst, len(busy))
 	for _, x := range busy {
 		dst = appendCount(appendBytes(appendArray(dst, 2), x.Name), x.Pending)
+		if ex.exceedsReply(len(dst) - start) {
+			return ex.refuseReply(c, dst[:start])
+		}
 	}
 	return dst
 }

@@ -28,9 +28,9 @@ func init() {
 		{op: OpXAck, name: "xack", level: collectionLevel, class: classWrite, least: 3, most: unbounded, key: streamKey, frees: true,
 			edits: firstKey, growth: addsNothing, undo: undoXAck, traits: neverRefused, run: (*executor).xack},
 		{op: OpXClaim, name: "xclaim", level: collectionLevel, class: classWrite, least: 5, most: unbounded, key: streamKey,
-			edits: firstKey, growth: addsNothing, undo: undoArguments, run: (*executor).xclaim},
+			edits: firstKey, growth: addsLittle, undo: undoArguments, run: (*executor).xclaim},
 		{op: OpXAutoClaim, name: "xautoclaim", level: collectionLevel, class: classWrite, flags: FlagJustID, least: 4, most: 4, key: streamKey,
-			edits: firstKey, growth: addsNothing, undo: undoDeliveries(autoClaimed), run: (*executor).xautoClaim},
+			edits: firstKey, growth: addsLittle, undo: undoDeliveries(autoClaimed), run: (*executor).xautoClaim},
 		{op: OpXPending, name: "xpending", level: collectionLevel, class: classRead, least: 2, most: 2, key: streamKey, run: (*executor).xpending},
 		{op: OpXDeliveries, name: "xpending", level: collectionLevel, class: classRead, least: 5, most: 6, key: streamKey,
 			traits: searchesElements, run: (*executor).xdeliveries},
@@ -175,7 +175,7 @@ type groupRead struct {
 	after stream.ID // else what this one has from here on
 }
 
-// xreadGroup answers as xread does. More than a reply can have stays for the next time.
+// xreadGroup answers as xread does. More than a reply can have, or than the memory limit allows, stays for the next time.
 func (ex *executor) xreadGroup(c *Command, _ *item, dst []byte) []byte {
 	name, who := c.Args[0], c.Args[1]
 	n := len(c.Args)/2 - 1
@@ -210,7 +210,7 @@ func (ex *executor) xreadGroup(c *Command, _ *item, dst []byte) []byte {
 	if dst, bad := ex.elementTooLarge(all[0].it, nil, c.Args[1:2], dst); bad {
 		return dst
 	}
-	found, parts := 0, []byte(nil)
+	found, parts, allowance := 0, []byte(nil), ex.allowPending(c, all)
 	for _, r := range all {
 		s := r.it.Stream()
 		g, _ := s.Group(name)
@@ -226,20 +226,40 @@ func (ex *executor) xreadGroup(c *Command, _ *item, dst []byte) []byte {
 		if p.most <= 0 {
 			break
 		}
+		pending, member, most := r.fresh && c.Flags&FlagNoAck == 0, true, int64(0)
+		if !pending {
+			member = allowance.join(s, &g, who, 0)
+		} else if most = allowance.entries(s, &g, who); most == 0 {
+			continue
+		} else if p.count <= 0 || p.count > most {
+			p.count = most
+		}
 		event, now := "", ex.st.NowMillis()
-		if _, there := s.Consumer(&g, who); !there {
+		if _, there := s.Consumer(&g, who); !there && member {
 			event = "xgroup-createconsumer"
 		}
-		ex.editGroups(r.it, r.key, event, func(s *stream.Stream) {
-			x := s.EnsureConsumer(&g, who, now)
-			if r.fresh {
-				deliverNew(s, &g, x, p, now, c.Flags&FlagNoAck == 0)
-			} else {
-				deliverAgain(s, &g, x, p, now, r.after)
-			}
-		})
+		if member || r.fresh { // a missing consumer has no history
+			ex.editGroups(r.it, r.key, event, func(s *stream.Stream) {
+				var x stream.Consumer
+				if member {
+					x = s.EnsureConsumer(&g, who, now)
+				}
+				if r.fresh {
+					deliverNew(s, &g, x, p, now, pending)
+				} else {
+					deliverAgain(s, &g, x, p, now, r.after)
+				}
+			})
+		}
+		if pending {
+			allowance.delivered(p.n, most)
+		}
 		found++
 		parts = p.append(appendBytes(parts, r.key))
+	}
+	ex.settlePending(&allowance)
+	if found == 0 && allowance.lacking > 0 {
+		return ex.refusePending(&allowance, dst)
 	}
 	if found == 0 {
 		return appendNil(dst)
@@ -349,9 +369,9 @@ func (p *page) id(id stream.ID) bool {
 	return p.n != p.count
 }
 
-var addsPending = &growthRule{check: checkPending, bytes: argumentsAsFields}
+var addsPending = &growthRule{check: checkPending, bytes: argumentsAsFields, computedFrom: growthLevel}
 
-// checkPending limits an XREADGROUP that delivers new entries which must be acknowledged.
+// checkPending applies below growthLevel. It limits an XREADGROUP that delivers new entries which must be acknowledged.
 // Consumers must go on at the limit, but those that never acknowledge must stop somewhere.
 func checkPending(c *Command) memoryCheck {
 	if c.Flags&FlagNoAck == 0 && slices.ContainsFunc(c.Args[len(c.Args)/2+1:], func(id []byte) bool { return string(id) == ">" }) {

@@ -1,16 +1,48 @@
 package statemachine
 
-import "github.com/raftkv/raftkv/statemachine/internal/store"
+import (
+	"github.com/raftkv/raftkv/statemachine/internal/codec"
+	"github.com/raftkv/raftkv/statemachine/internal/collection"
+	"github.com/raftkv/raftkv/statemachine/internal/store"
+)
+
+const growthLevel = 7
 
 // growthRule is the growth column of a write: which memory limit applies, and to how many bytes.
 type growthRule struct {
 	check func(*Command) memoryCheck
 	bytes func(*state, *Command) int64 // estimated before the command runs
 
-	// computed replaces the estimate from reclaimLevel on: the handler builds a value within
-	// executor.resultLimit and passes it to executor.replace, which charges it.
-	computed bool
+	// computedFrom is the level from which the handler charges what it adds, in place of the estimate, or 0.
+	// It calls executor.charge, or builds a value within executor.resultLimit and passes it to executor.replace.
+	computedFrom uint32
+
+	// beyond bounds what the write adds beyond its arguments, in any state. It is nil if there is no such bound.
+	beyond func(*Command) int64
 }
+
+func (r *growthRule) computed(level uint32) bool {
+	return r.computedFrom != 0 && level >= r.computedFrom
+}
+
+// conversionBytes bounds the growth that estimates leave out: a small collection turns into a tree, or a HyperLogLog becomes dense.
+const conversionBytes = 64 << 10
+
+// growthBound returns the most that a command can add in any state, and false if that is not known.
+func growthBound(s *state, c *Command) (bytes int64, known bool) {
+	o := c.Op.info()
+	switch {
+	case o.class != classWrite:
+		return 0, true
+	case o.growth.beyond == nil:
+		return 0, false
+	case o.key != noKey && o.growth != addsNothing:
+		bytes = conversionBytes
+	}
+	return bytes + argumentsAsFields(s, c) + o.growth.beyond(c), true
+}
+
+func nothingMore(*Command) int64 { return 0 }
 
 // memoryCheck is how Machine.admit treats a write.
 type memoryCheck uint8
@@ -23,11 +55,14 @@ const (
 )
 
 var (
-	addsNothing       = &growthRule{check: always(checkNothing)}
-	addsArguments     = &growthRule{check: always(checkLimit), bytes: argumentsAsFields}
+	addsNothing       = &growthRule{check: always(checkNothing), beyond: nothingMore}
+	addsArguments     = &growthRule{check: always(checkLimit), bytes: argumentsAsFields, beyond: nothingMore}
 	transactionGrowth = &growthRule{check: always(checkInside), bytes: argumentsAsFields}
-	pushGrowth        = &growthRule{check: unlessRequeued, bytes: argumentBytes}
-	zaddGrowth        = &growthRule{check: unlessRequeued, bytes: argumentsAsFields}
+	pushGrowth        = &growthRule{check: unlessRequeued, bytes: argumentBytes, beyond: nothingMore}
+	zaddGrowth        = &growthRule{check: unlessRequeued, bytes: argumentsAsFields, beyond: nothingMore}
+
+	// addsLittle is for a write that mostly adds nothing, and so runs at any size unless its handler charges something.
+	addsLittle = &growthRule{check: always(checkNothing), computedFrom: growthLevel}
 )
 
 // adds returns the rule of a write that can allocate more than its arguments.
@@ -38,7 +73,14 @@ func adds(more func(*state, *Command) int64) *growthRule {
 // stores returns the rule of a STORE command. estimate applies below reclaimLevel.
 func stores(estimate func(*state, *Command) int64) *growthRule {
 	rule := adds(estimate)
-	rule.computed = true
+	rule.computedFrom = reclaimLevel
+	return rule
+}
+
+// extends returns the rule of a write that pads a string up to a size.
+func extends(size func(*Command) int64) *growthRule {
+	rule := adds(func(s *state, c *Command) int64 { return extension(s, c.Args[0], size(c)) })
+	rule.beyond = func(c *Command) int64 { return min(max(size(c), 0), codec.MaxValueBytes) }
 	return rule
 }
 
@@ -53,10 +95,18 @@ func unlessRequeued(c *Command) memoryCheck {
 	return checkLimit
 }
 
-func argumentBytes(_ *state, c *Command) int64 {
-	n := int64(store.KeyFootprint)
+// argumentBytes returns the size of a new key and the arguments; from growthLevel as they are accounted once stored.
+func argumentBytes(s *state, c *Command) int64 {
+	n, kind, header := int64(store.KeyFootprint), collection.KindString, 0
+	if key := c.Op.info().key; key > stringKey && key != anyKey {
+		kind, header = collection.Kind(key-1), collection.FieldOverhead
+	}
 	for _, arg := range c.Args {
-		n += int64(len(arg))
+		if s.level < growthLevel {
+			n += int64(len(arg))
+		} else {
+			n += store.DataFootprint(kind, int64(len(arg)+header))
+		}
 	}
 	return n
 }
@@ -81,9 +131,9 @@ func extension(s *state, key []byte, size int64) int64 {
 	return max(size-measureKey(s, key, (*item).Size), 0)
 }
 
-func rangeGrowth(s *state, c *Command) int64 { return extension(s, c.Args[0], c.Num) }
+func byteOffset(c *Command) int64 { return c.Num }
 
-func bitGrowth(s *state, c *Command) int64 { return extension(s, c.Args[0], c.Num/8) }
+func bitOffset(c *Command) int64 { return c.Num / 8 }
 
 func longestSource(s *state, c *Command) (n int64) {
 	for _, key := range c.Args[1:] {

@@ -16,6 +16,7 @@ func (v *View) dispatch(c *Command, dst []byte) []byte {
 	from, u := len(dst), &v.m.admission.undo
 	if dst = v.m.dispatchRevocably(c, dst); u.exceeded && u.clonedFields && v.allowInPlace && !v.started {
 		v.redoInPlace()
+		v.m.admission.replaySeq = 0
 		dst = v.m.dispatchRevocably(c, dst[:from])
 	}
 	return dst

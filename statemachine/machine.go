@@ -38,6 +38,8 @@ type Machine struct {
 
 	waste []byte   // results that nobody reads
 	over  *Machine // of the view
+
+	putOff map[uint64]putOff // local to a leader
 }
 
 func init() {

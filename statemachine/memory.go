@@ -121,6 +121,15 @@ func (s *state) replyLimit(most int) int {
 
 func (ex *executor) maxReply() int { return ex.st.replyLimit(maxReply) }
 
+// exceedsReply reports whether a reply is too large, for a command that had no such limit below growthLevel.
+func (ex *executor) exceedsReply(bytes int) bool {
+	return ex.st.level >= growthLevel && bytes > ex.maxReply()
+}
+
+func (ex *executor) refuseReply(c *Command, dst []byte) []byte {
+	return ex.refuse(dst, "ERR the reply to '%v' is more than %d bytes", c.Op, ex.maxReply())
+}
+
 func (m *Machine) setCapacity(c *Command, _ *item, dst []byte) []byte {
 	if c.Num < 0 || c.Num > MaxMemoryBytes {
 		return appendErrorf(dst, "ERR capacity of %d bytes is out of range", c.Num)

@@ -4,6 +4,8 @@ import (
 	"iter"
 	"math"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 )
 
@@ -15,8 +17,19 @@ import (
 //	script       if the hard limit refuses it, by an OpReclaim in the log, after which the leader runs it again
 //
 // Each repetition leaves the request at least 1/16 of the capacity more, or twice what it needed, so there are few.
+//
+// Evictions cannot be undone. From growthLevel, a request that is sure to end in OOM evicts nothing, and one that
+// may still do so evicts at most 1/8 of what it could. That is every script, and a transaction with unknown growth ahead.
+
+const (
+	evictionShare = 8 // the divisor of that share
+
+	maxScriptRounds = 4  // of eviction for one script
+	maxPutOff       = 64 // scripts whose rounds are remembered
+)
 
 // OpReclaim (key...) evicts other keys to make room for num bytes, and answers how many.
+// Seq is evictionPlan.start.
 const OpReclaim Op = 19
 
 func init() {
@@ -70,6 +83,57 @@ type evictionPlan struct {
 	goal   int64          // size of the state to reach; MaxInt64 if evicting is of no use
 	spared map[*item]bool // the candidates that the request names, in any database
 	names  [][]byte       // their keys
+
+	// start is the size of the state before the request's first eviction, or 0 if evictionShare does not apply.
+	start int64
+	cache int64 // bytes that could be evicted then, as far as they were counted
+	exact bool  // all were
+}
+
+// evictable returns the bytes of the keys that the plan could evict. It may stop counting at enough.
+func (p *evictionPlan) evictable(s *state, enough int64) (n int64) {
+	if !s.memory.Max.Policy.volatile() {
+		n = s.TotalFootprint()
+		for it := range p.spared { // a sum, so the order does not matter
+			n -= it.Footprint()
+		}
+		return n
+	}
+	for _, ks := range s.Databases() {
+		timed := ks.Timed()
+		for i := 0; i < timed.Len() && n < enough; i++ {
+			if it := timed.At(i); !p.spared[it] {
+				n += it.Footprint()
+			}
+		}
+	}
+	return n
+}
+
+// reaches reports whether evicting can shrink the state to size.
+func (p *evictionPlan) reaches(s *state, size int64) bool {
+	excess := s.used() - size
+	return excess <= 0 || p.evictable(s, excess) >= excess
+}
+
+// allows reports whether evictionShare lets the state shrink to size.
+func (p *evictionPlan) allows(s *state, size int64) bool {
+	if p.start == 0 {
+		return true
+	}
+	least := (p.start - size) * evictionShare
+	if least > p.cache && !p.exact {
+		left := p.evictable(s, 2*least)
+		p.cache, p.exact = p.start-s.used()+left, left < 2*least
+	}
+	return least <= p.cache
+}
+
+// limitToShare applies evictionShare to a request that found a state of this size before it evicted anything.
+func (p *evictionPlan) limitToShare(s *state, start int64) {
+	if s.level >= growthLevel {
+		p.start = max(start, s.used())
+	}
 }
 
 // planEviction plans for a request that adds need bytes.
@@ -114,29 +178,52 @@ func (p *evictionPlan) evicts(s *state) bool {
 
 // admits reports whether the plan evicts keys and aims low enough for need bytes to pass the hard limit.
 func (p *evictionPlan) admits(s *state, need int64) bool {
-	return p.evicts(s) && p.goal+need <= s.memory.hardLimit()
+	hard := s.memory.hardLimit()
+	if !p.evicts(s) || p.goal+need > hard {
+		return false
+	}
+	return s.level < growthLevel || p.reaches(s, hard-need) && p.allows(s, hard-need)
 }
 
 func (ex *executor) carryOut(p *evictionPlan) {
 	s := ex.st
 	for random := codec.Rand(s.Applied.Index); p.evicts(s); {
-		for _, v := range s.victims(s.used()-p.goal, codec.Rand(random.Next()), nil, p.spared) {
-			ex.evictKey(v.in, v.it)
+		before := s.used()
+		victims := s.victims(before-p.goal, codec.Rand(random.Next()), nil, p.spared)
+		for _, v := range victims {
+			if p.allows(s, s.used()-v.it.Footprint()) {
+				ex.evictKey(v.in, v.it)
+			}
+		}
+		if len(victims) > 0 && s.used() == before {
+			return // the share is used up
 		}
 	}
 }
 
 // evictFor makes room for a command that adds need bytes, unless it is part of a transaction or script.
-// It reports whether the data is still above its limit because only keys that the command names are left.
+// It reports whether the command must be refused because too few keys that it does not name can be evicted.
 func (ex *executor) evictFor(need int64, c *Command) (exhausted bool) {
 	s := ex.st
 	if s.memory.Max.Policy == NoEviction || s.Revocable() {
 		return false
 	}
-	p := s.planEviction(need, c)
+	p, check := s.planEviction(need, c), c.Op.info().growth.check(c)
+	if s.level >= growthLevel && s.used() > p.goal {
+		// A computed result is refused for the limit only if named keys take the memory.
+		refusable := check == checkLimit && (ex.admission.storing == nil || len(p.spared) > 0)
+		switch hard := s.memory.hardLimit(); {
+		case check == checkInside:
+			p.limitToShare(s, 0)
+		case refusable && !p.reaches(s, max(p.goal, s.memory.Limit())):
+			return true
+		case p.goal+need > hard || !p.reaches(s, hard-need):
+			return false // the hard limit will refuse it
+		}
+	}
 	ex.carryOut(&p)
 	ex.admission.start = s.used()
-	return len(p.spared) > 0 && s.used() > max(p.goal, s.memory.Limit())
+	return check == checkLimit && len(p.spared) > 0 && s.used() > max(p.goal, s.memory.Limit())
 }
 
 // reclaimForRetry evicts keys for a transaction that was rolled back, and reports whether it should run again.
@@ -145,18 +232,47 @@ func (m *Machine) reclaimForRetry(c *Command) bool {
 	if s.level < reclaimLevel || need == 0 {
 		return false
 	}
-	p := s.planEviction(need, c)
+	p, before, start := s.planEviction(need, c), s.used(), m.admission.unevicted
+	if !m.sureToFit(c, &p) {
+		p.limitToShare(s, start)
+	}
 	if !p.admits(s, need) {
 		return false
 	}
-	m.carryOut(&p)
+	if m.carryOut(&p); s.used() == before {
+		return false
+	}
 	m.outOfMemory-- // the client does not see that refusal
 	m.beginAdmission()
+	m.admission.unevicted = start
 	return true
+}
+
+// sureToFit reports whether enough can be evicted for a transaction that the hard limit has
+// refused, whatever the commands after the refused one add.
+func (m *Machine) sureToFit(c *Command, p *evictionPlan) bool {
+	s, a := m.st, &m.admission
+	if len(a.allowances) > 0 {
+		return false // XREADGROUP takes more if there is more
+	}
+	most := a.demand + conversionBytes
+	for _, b := range c.Args[2*c.Num:][a.ran:] {
+		if m.nested.Decode(b) != nil {
+			continue // inspectBlock has checked it
+		}
+		bytes, known := growthBound(s, &m.nested)
+		if !known {
+			return false
+		}
+		most += bytes
+	}
+	worst := s.planEviction(most, c)
+	return worst.admits(s, most) && p.reaches(s, s.memory.Limit())
 }
 
 func (m *Machine) reclaim(c *Command, _ *item, dst []byte) []byte {
 	before, p := m.evicted, m.st.planEviction(max(c.Num, 0), c)
+	p.limitToShare(m.st, int64(min(c.Seq, uint64(MaxMemoryBytes)/evictionShare)))
 	m.carryOut(&p)
 	return appendInt(dst, int64(m.evicted-before))
 }
@@ -169,9 +285,24 @@ func (v *View) AllowEviction() { v.allowEviction = true }
 // view is all that it needs. The request should run again once the entry is applied.
 func (v *View) Eviction() []byte { return v.eviction }
 
+// putOff is what a leader remembers of a script that awaits eviction, by the hash of its request.
+type putOff struct {
+	start  int64 // see evictionPlan
+	rounds int
+}
+
 // awaitsEviction reports whether the request that just ran should run again with more memory.
-func (v *View) awaitsEviction(c *Command) bool {
+func (v *View) awaitsEviction(c *Command, request []byte) (again bool) {
 	s, need := v.base.st, v.m.admission.demand
+	if need == 0 && len(v.base.putOff) == 0 {
+		return false
+	}
+	id := xxh3.Hash(request)
+	defer func() {
+		if !again {
+			delete(v.base.putOff, id)
+		}
+	}()
 	if !v.allowEviction || need == 0 || s.level < reclaimLevel || s.memory.Max.Policy == NoEviction {
 		return false
 	}
@@ -179,9 +310,15 @@ func (v *View) awaitsEviction(c *Command) bool {
 		return true // the plan needs the state with the effects of the earlier requests
 	}
 	v.giveBack()
-	p := s.planEviction(need, c)
-	if p.admits(s, need) && len(p.names) <= MaxArgs {
-		v.eviction = AppendCommand(nil, Command{Op: OpReclaim, Num: need, Args: p.names})
+	p, past := s.planEviction(need, c), v.base.putOff[id]
+	p.limitToShare(s, past.start)
+	if !p.admits(s, need) || len(p.names) > MaxArgs || p.start != 0 && past.rounds == maxScriptRounds {
+		return false
 	}
-	return v.eviction != nil
+	if v.base.putOff == nil || len(v.base.putOff) > maxPutOff { // their clients are gone
+		v.base.putOff = make(map[uint64]putOff)
+	}
+	v.base.putOff[id] = putOff{p.start, past.rounds + 1}
+	v.eviction = AppendCommand(nil, Command{Op: OpReclaim, Num: need, Seq: uint64(p.start), Args: p.names})
+	return true
 }

@@ -144,38 +144,70 @@ func TestCacheEvictsBeforeATransaction(t *testing.T) {
 }
 
 func TestScriptRunsAgainAfterEviction(t *testing.T) {
-	run := func(r *rig, commands []Command) (replies string) {
-		for range 20 {
-			v := r.inPlaceView()
-			v.AllowEviction()
-			entry, result := v.Run(AppendCommand(nil, evalOf("any", "key0")), func(*Command) []byte {
-				for _, c := range commands {
-					replies = show(t, v.Do(&c, nil))
-				}
-				return nil
-			})
-			switch {
-			case entry != nil:
-				r.raw(entry)
-				return replies
-			case result != nil:
-				return show(t, result)
-			case r.raw(v.Eviction()) == "0":
-				t.Fatal("nothing was evicted")
-			}
-		}
-		return "too many attempts"
-	}
 	r := fullCache(t, AllKeysLRU)
-	if got := run(r, growingWrites(10)); got != r.query(cmd(OpDBSize)) || r.m.Memory().Refused > 0 {
+	if got := r.runEvicting(growingWrites(4)...); got != r.query(cmd(OpDBSize)) || r.m.Memory().Refused > 0 {
 		t.Errorf("the script saw %s keys: %+v", got, r.m.Memory())
 	}
-	r.expectPrefix(cmd(OpExists, "key0", "new0", "new9"), "3")
+	r.expectPrefix(cmd(OpExists, "key0", "new0", "new3"), "3")
 	for _, policy := range []Policy{NoEviction, AllKeysLRU} {
 		r := fullCache(t, policy)
 		r.do(cmd(OpDel, "key1", "key2"))
-		if got := run(r, growingWrites(30)); !strings.Contains(got, "OOM") {
+		if got := r.runEvicting(growingWrites(30)...); !strings.Contains(got, "OOM") {
 			t.Errorf("%v: a script that cannot fit: %s", policy, got)
+		}
+	}
+}
+
+// runEvicting runs commands as a script, with the evictions that it asks for, and returns the last reply or its error.
+func (r *rig) runEvicting(commands ...Command) (reply string) {
+	for range 20 {
+		v := r.inPlaceView()
+		v.AllowEviction()
+		entry, result := v.Run(AppendCommand(nil, evalOf("any", "key0", "day")), func(*Command) []byte {
+			for _, c := range commands {
+				reply = show(r.t, v.Do(&c, nil))
+			}
+			return nil
+		})
+		switch {
+		case entry != nil:
+			r.raw(entry)
+			return reply
+		case result != nil:
+			return show(r.t, result)
+		}
+		r.raw(v.Eviction())
+	}
+	return "too many attempts"
+}
+
+func TestRefusedRequestEvictsAtMostAnEighth(t *testing.T) {
+	merges := slices.Repeat([]Command{cmd(OpBitOp, "seen", "seen", "day").with(BitOr)}, 40)
+	for policy := AllKeysLRU; policy <= VolatileTTL; policy++ {
+		for name, run := range map[string]func(*rig) string{
+			"merges":        func(r *rig) string { return r.do(block(OpBlock, nil, merges...)) },
+			"new keys":      func(r *rig) string { return r.do(block(OpBlock, nil, growingWrites(30)...)) },
+			"merges in Lua": func(r *rig) string { return r.runEvicting(merges...) },
+			"keys in Lua":   func(r *rig) string { return r.runEvicting(growingWrites(30)...) },
+			"large arguments": func(r *rig) string {
+				return r.do(block(OpBlock, nil, append([]Command{cmd(OpSet, "large", strings.Repeat("v", 400_000))}, merges...)...))
+			},
+			"command": func(r *rig) string {
+				if !policy.volatile() {
+					return r.do(cmd(OpSetRange, "new", "v").with(2 << 20))
+				}
+				for i := range 500 {
+					r.do(cmd(OpPersist, fmt.Sprint("key", 100+i)))
+				}
+				return r.do(cmd(OpSetRange, "new", "v").with(600_000))
+			},
+		} {
+			r := fullCache(t, policy)
+			r.do(cmd(OpSetRange, "day", "v").with(40_000))
+			keys := r.m.Stats().Keys
+			if got, left := run(r), r.m.Stats().Keys; !strings.Contains(got, "OOM") || left < keys-keys/8-1 {
+				t.Errorf("%v, %s: %.60s, and %d of %d keys are left", policy, name, got, left, keys)
+			}
 		}
 	}
 }

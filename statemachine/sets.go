@@ -41,7 +41,7 @@ func init() {
 		{op: OpSPop, name: "spop", level: collectionLevel, class: classWrite, least: 1, most: 1, key: setKey, frees: true,
 			edits: firstKey, growth: addsNothing, undo: undoPop, traits: seedInSeq, run: (*executor).spop},
 		{op: OpSMove, name: "smove", level: collectionLevel, class: classWrite, least: 3, most: 3, key: setKey,
-			edits: twoKeys, growth: addsNothing, undo: undoSMove, run: (*executor).smove},
+			edits: twoKeys, growth: addsLittle, undo: undoSMove, run: (*executor).smove},
 		{op: OpSInterStore, name: "sinterstore", level: collectionLevel, class: classWrite, least: 2, most: unbounded,
 			edits: noKeys, growth: stores(setGrowth(FlagInter)), undo: undoKey, run: (*executor).sinterStore},
 		{op: OpSUnionStore, name: "sunionstore", level: collectionLevel, class: classWrite, least: 2, most: unbounded,
@@ -165,11 +165,41 @@ func (ex *executor) smove(c *Command, it *item, dst []byte) []byte {
 	if dst, bad := ex.elementTooLarge(there, to, nil, dst); bad {
 		return dst
 	}
+	if ex.admission.storing != nil && !ex.charge(moveGrowth(it, there, to, member)) {
+		return appendError(dst, OutOfMemory)
+	}
 	ex.st.Edit(it, from, collection.KindSet, "srem", store.OfSets, func(x *collection.Content) { collection.Set{Content: x}.Remove(member) })
 	if !there.Set().HasAll(member) {
 		ex.st.Edit(there, to, collection.KindSet, "sadd", store.OfSets, func(x *collection.Content) { collection.Set{Content: x}.Add(member) })
 	}
 	return appendInt(dst, 1)
+}
+
+// moveGrowth returns by how much an SMOVE changes the size of the data. there, under the key to, may be nil.
+func moveGrowth(it, there *item, to []byte, member [][]byte) (bytes int64) {
+	if there.Set().HasAll(member) {
+		return 0
+	}
+	inTree := store.FieldFootprint + store.DataFootprint(collection.KindSet, int64(len(member[0])+collection.FieldOverhead))
+	// An edit replaces the bytes of a small set, so it can be tried on a copy.
+	if x := there.Content(); x.Large != nil {
+		bytes = inTree
+	} else {
+		x.Kind = collection.KindSet
+		collection.Set{Content: &x}.Add(member)
+		if bytes = store.FootprintOf(to, x); there != nil {
+			bytes -= store.FootprintOf(to, there.Content())
+		}
+	}
+	switch x := it.Content(); {
+	case it.Set().Len() == 1:
+		return bytes - it.Footprint()
+	case x.Large != nil:
+		return bytes - inTree
+	default:
+		collection.Set{Content: &x}.Remove(member)
+		return bytes - store.FootprintOf(nil, it.Content()) + store.FootprintOf(nil, x)
+	}
 }
 
 func (ex *executor) sismember(c *Command, it *item, dst []byte) []byte {

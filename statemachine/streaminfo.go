@@ -191,7 +191,7 @@ func (i *info) progress(s *stream.Stream, g *stream.Group) {
 	}
 }
 
-func (ex *executor) xgroups(_ *Command, it *item, dst []byte) []byte {
+func (ex *executor) xgroups(c *Command, it *item, dst []byte) []byte {
 	if it == nil {
 		return appendError(dst, errNoKey)
 	}
@@ -205,8 +205,11 @@ func (ex *executor) xgroups(_ *Command, it *item, dst []byte) []byte {
 		i.int("pending", int64(g.Pending))
 		i.id("last-delivered-id", g.Last)
 		i.progress(s, &g)
-		return true
+		return !ex.exceedsReply(len(i.b) - len(dst))
 	})
+	if ex.exceedsReply(len(i.b) - len(dst)) {
+		return ex.refuseReply(c, dst)
+	}
 	return i.b
 }
 
@@ -226,6 +229,9 @@ func (ex *executor) xconsumers(c *Command, it *item, dst []byte) []byte {
 		i.b = appendBytes(i.b, x.Name)
 		i.int("pending", int64(x.Pending))
 		i.int("idle", max(now-x.Seen, 0))
+		if ex.exceedsReply(len(i.b) - len(dst)) {
+			return ex.refuseReply(c, dst)
+		}
 	}
 	return i.b
 }

@@ -31,7 +31,7 @@ func init() {
 		{op: OpGetEx, name: "getex", level: 1, class: classWrite, flags: FlagIn | FlagAt | FlagPersist, least: 1, most: 1, strings: firstKey,
 			edits: noKeys, growth: addsNothing, undo: undoKey, run: (*executor).getEx},
 		{op: OpSetRange, name: "setrange", level: 1, class: classWrite, least: 2, most: 2, strings: firstKey,
-			edits: firstKey, growth: adds(rangeGrowth), undo: undoArguments, run: (*executor).setRange},
+			edits: firstKey, growth: extends(byteOffset), undo: undoArguments, run: (*executor).setRange},
 		{op: OpDelIfEq, name: "delifeq", level: 1, class: classWrite, least: 2, most: 2, strings: firstKey, frees: true,
 			edits: noKeys, growth: addsNothing, undo: undoKey, traits: neverRefused, run: (*executor).delIfEqual},
 		{op: OpGet, name: "get", level: 1, class: classRead, least: 1, most: 1, key: stringKey,

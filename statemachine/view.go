@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/zeebo/xxh3"
@@ -146,7 +147,7 @@ func (v *View) runTagged(request []byte, eval func(*Command) (reply []byte)) (en
 		return entry, result
 	}
 	entry = v.encode(nil, result)
-	v.m.serve()
+	v.serve()
 	v.entries = append(v.entries, entry)
 	return entry, nil
 }
@@ -181,7 +182,7 @@ func (v *View) runRequest(request []byte, eval func(*Command) (reply []byte)) (e
 	if v.fault = v.aborted; v.fault == "" {
 		result = v.run(c, eval)
 	}
-	if v.held = m.admission.undo; v.held.exceeded && v.started || v.awaitsEviction(c) {
+	if v.held = m.admission.undo; v.held.exceeded && v.started || v.awaitsEviction(c, request) {
 		v.ended, m.outOfMemory = true, 0
 		return nil, nil
 	}
@@ -210,9 +211,16 @@ func (v *View) runRequest(request []byte, eval func(*Command) (reply []byte)) (e
 	if from != nil {
 		s.answered(o, result)
 	}
-	m.serve() // as each node will, behind this entry
+	v.serve()
 	v.entries = append(v.entries, entry)
 	return entry, nil
+}
+
+// serve serves blocked commands, as each node will after the entry. Nodes remove expired keys
+// first, so a reader that was limited here may get more there.
+func (v *View) serve() {
+	v.m.serve()
+	v.ended = v.ended || v.m.admission.replaySeq != 0
 }
 
 func (v *View) begin() {
@@ -296,11 +304,13 @@ func (v *View) Do(c *Command, dst []byte) []byte {
 		dst = v.dispatch(c, dst)
 	} else {
 		was, scripts := v.changed, v.m.st.lasting
-		v.changed = false
+		v.changed, v.m.admission.replaySeq = false, 0
 		dst = v.dispatch(c, dst)
 		if v.changed || v.m.st.lasting != scripts {
 			v.changed = true
-			b := AppendCommand(make([]byte, 0, EncodedSize(*c)), *c)
+			done := *c
+			done.Seq = cmp.Or(v.m.admission.replaySeq, c.Seq)
+			b := AppendCommand(make([]byte, 0, EncodedSize(done)), done)
 			v.commands = append(v.commands, b)
 			if v.bytes += len(b); v.bytes > v.most || len(v.commands) > MaxArgs-2 {
 				v.fault = fmt.Sprintf("ERR the script did nothing: what it wrote is more than %d bytes or %d commands", v.most, MaxArgs-2)

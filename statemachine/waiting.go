@@ -38,6 +38,7 @@ const (
 	maxWaitBytes = 64 << 20
 	maxWaitID    = 64
 	waitOverhead = 256
+	queuedBytes  = 128 // per key
 )
 
 // wait is a command that waits.
@@ -192,14 +193,15 @@ func (w *wait) positions() (list []queued) {
 	keys := c.awaited()
 	seen := make(map[string]bool)
 	for i, name := range keys {
+		if seen[string(name)] {
+			continue
+		}
 		q := queued{dbKey{c.DB, string(name)}, c.Op.String(), w.since, w}
 		if line := c.Op.info().wait.line; line != nil {
 			q.line += " " + string(line(&c, i))
 		}
-		if !seen[q.key.name] {
-			seen[q.key.name] = true
-			list = append(list, q)
-		}
+		seen[q.key.name] = true
+		list = append(list, q)
 	}
 	return list
 }
@@ -253,8 +255,22 @@ func (m *Machine) wait(c *Command, _ *item, dst []byte) []byte {
 	if s.waits.len() >= maxWaits || s.waits.bytes+w.cost() > maxWaitBytes {
 		return appendErrorf(dst[:from], "ERR %d clients wait already", s.waits.len())
 	}
+	if !s.admitsWait(w, len(inner.awaited())) {
+		m.outOfMemory++
+		return appendError(dst[:from], OutOfMemory)
+	}
 	s.waits.add(w)
 	return appendOK(dst[:from])
+}
+
+// admitsWait reports whether there is memory for a wait on so many keys. Consumers must be able to block
+// on a full node, so waits have a share of their own above the hard limit.
+func (s *state) admitsWait(w *wait, keys int) bool {
+	if s.level < growthLevel || s.memory.Capacity == 0 {
+		return true
+	}
+	more := int64(w.cost()) + int64(s.waits.queue.Len()+keys)*queuedBytes // used does not count the queue
+	return int64(s.waits.bytes)+more <= s.memory.Capacity/8 || s.used()+more <= s.memory.hardLimit()
 }
 
 func isNil(result []byte) bool { return len(result) > 0 && ResultKind(result[0]) == ResultNil }
@@ -319,7 +335,7 @@ func (s *state) markReady(key dbKey) {
 
 // serve runs the commands that wait for the keys of this entry. What they do may serve others.
 func (m *Machine) serve() {
-	m.admission = admission{}
+	m.admission = admission{serving: true}
 	s := m.st
 	for len(s.ready) > 0 {
 		key := s.ready[0]
@@ -328,7 +344,7 @@ func (m *Machine) serve() {
 		m.serveKey(key)
 	}
 	s.use(0)
-	s.ready = nil
+	s.ready, m.admission.serving = nil, false
 }
 
 // serveKey serves the waits for a key, oldest first. It makes one failing attempt per line, however long that is.

@@ -12,7 +12,7 @@ var memoryMutants = []mutant{
 		{"if m.outer.Op != OpEffects {", "if true {"},
 	}, []string{"statemachine TestScriptsAreCheckedTogetherAndOnlyOnce"}},
 	{"waiters are checked", "a blocked command that was admitted is served", "statemachine/waiting.go", []edit{
-		{"	m.admission = admission{}\n", ""},
+		{"	m.admission = admission{serving: true}\n", ""},
 	}, []string{"statemachine TestWaitersAreServedAtTheLimit"}},
 	{"restored sessions take no memory", "accounting is identical after a restore", "statemachine/restore.go", []edit{
 		{"		s.sessionBytes += sessionFootprint + e.bytes\n", ""},
@@ -27,7 +27,7 @@ var memoryMutants = []mutant{
 		{" && !spared[v.it]", ""},
 	}, []string{"statemachine TestWriteNeverEvictsItsKeys"}},
 	{"STORE is charged its sources", "a STORE command is charged its result", "statemachine/growth.go", []edit{
-		{"rule.computed = true", "rule.computed = false"},
+		{"rule.computedFrom = reclaimLevel", "rule.computedFrom = 0"},
 	}, []string{"statemachine TestStoreIsChargedItsResult"}},
 	{"a cache refuses a transaction", "a cache evicts before a transaction", "statemachine/block.go", []edit{
 		{"if m.reclaimForRetry(c) {", "if false {"},

@@ -16,7 +16,7 @@ func TestFullCacheMakesRoomForAScript(t *testing.T) {
 	}
 	r.fill()
 	apply(statemachine.Command{Op: statemachine.OpMaxMemory, Flags: statemachine.FlagPolicy, Seq: uint64(statemachine.AllKeysLRU)})
-	request := evalRequest(`for i = 1, 6 do redis.pcall("setrange", "new" .. i, 50000, "v") end; return redis.call("strlen", "new6")`)
+	request := evalRequest(`for i = 1, 3 do redis.pcall("setrange", "new" .. i, 50000, "v") end; return redis.call("strlen", "new3")`)
 	for range 20 {
 		_, ran := r.scripts.Run(0, [][]byte{request}, func() bool { return false })
 		if ran[0].Prepare != nil {

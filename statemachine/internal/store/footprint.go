@@ -42,6 +42,25 @@ func allocated(n int64) int64 {
 	return n + n/16
 }
 
+// DataFootprint returns at most how much n bytes of a string, or of the elements of a collection, add to its accounted size.
+func DataFootprint(kind collection.Kind, n int64) int64 {
+	switch kind {
+	case collection.KindString:
+		return allocated(n)
+	case collection.KindList:
+		return n + (n+7)/8*2
+	case collection.KindStream:
+		return n + (n+7)/8 + (n+15)/16
+	}
+	return n + (n+7)/8
+}
+
+// RowFootprint returns the accounted size of a stream's group, consumer or pending entry, with a name of this length.
+func RowFootprint(name int) int64 {
+	const header = 16
+	return PendingFootprint + DataFootprint(collection.KindStream, int64(name)+header)
+}
+
 // Footprint returns the accounted size of a key.
 func (it *Item) Footprint() int64 {
 	n, size := KeyFootprint+int64(len(it.Key())), it.Size()
