@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"sync/atomic"
 
 	"go.etcd.io/bbolt"
@@ -23,6 +24,7 @@ type Bolt struct {
 
 	confirmer *confirmer
 	reader    sealedLog
+	damaged   sync.Map // numbers of the segments that failed Verify; the keeper does not recycle them
 
 	shape  shape
 	ballot ballot // as it is in the vote file

@@ -25,6 +25,10 @@ type chain struct {
 	bad      []error  // one damaged meta page each, of active and next
 	badNext  bool     // next has one
 	apart    bool     // one of the segments has this format; newer ones may have an older one
+
+	// See rescue.go.
+	rebased bool      // record.base was raised to the snapshot
+	rescued []rescued // damaged segments that have entries after it
 }
 
 // readChain reads the log from the newest segment back to its base: from the
@@ -33,6 +37,11 @@ func readChain(dir string, fromDisk bool) (*chain, error) { return readChainTail
 
 // readChainTail is readChain with Options.Released.
 func readChainTail(dir string, fromDisk bool, released func([]raft.Entry)) (*chain, error) {
+	return readChainAfter(dir, fromDisk, released, nil)
+}
+
+// readChainAfter is readChainTail without the entries that a snapshot covers, if cover is set.
+func readChainAfter(dir string, fromDisk bool, released func([]raft.Entry), cover *cover) (*chain, error) {
 	numbers, err := listSegments(dir)
 	if err != nil {
 		return nil, err
@@ -65,6 +74,9 @@ func readChainTail(dir string, fromDisk bool, released func([]raft.Entry)) (*cha
 		} else {
 			s, part, err = readNewest(path, number, buf, fromDisk)
 		}
+		if cover != nil && isDamage(err) {
+			s, part, err = cover.rescue(path, number, !c.has)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -84,6 +96,9 @@ func readChainTail(dir string, fromDisk bool, released func([]raft.Entry)) (*cha
 		case !c.has:
 			c.has, c.next, c.active = true, c.active, number
 			c.record, c.torn, c.chunks = s.record, s.torn, s.chunks
+			if cover != nil {
+				part = c.rebase(cover, s, part)
+			}
 			parts = append(parts, part)
 			end, seq = s.record.from, s.record.seq
 			prev = raft.EntryID{Term: s.record.prev, Index: end - 1}
@@ -99,7 +114,11 @@ func readChainTail(dir string, fromDisk bool, released func([]raft.Entry)) (*cha
 		if released != nil && end-1 <= c.record.state.Commit {
 			s.borrow, s.reuse = true, reuse
 		}
-		part, err = s.entries(c.record.base, end, prev)
+		if cover == nil {
+			part, err = s.entries(c.record.base, end, prev)
+		} else {
+			part, err = c.entriesAfterBase(s, end, prev)
+		}
 		if err == nil && s.borrow {
 			err = checkOrder(raft.EntryID{Index: max(s.record.from-1, c.record.base.Index)}, part)
 		}
@@ -195,6 +214,7 @@ type image struct {
 	torn   error     // why the transaction after this state does not count
 	borrow bool      // entries returns data that points into buf, in the memory of reuse
 	reuse  []raft.Entry
+	faulty bool // only the record was checked (rescue.go)
 
 	// See stamp.go.
 	state  []byte // the record as it is stored
@@ -232,9 +252,30 @@ func readFile(path string, number uint64, buf []byte, fromDisk bool) (*pages, er
 
 // image checks the structure of a segment, and its record.
 func (p *pages) image(number uint64) (*image, error) {
+	s, err := p.head(number)
+	if err != nil {
+		return nil, err
+	}
+	// The entries' tree is walked for its structure here, so that the free list
+	// can be checked; s.entries walks it again for the values.
+	err = s.each(func(key, value []byte) error {
+		s.chunks += chunkSum(key, value)
+		return nil
+	})
+	if err == nil {
+		err = p.checkFree()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", segmentName(number), err)
+	}
+	return s, nil
+}
+
+// head checks the root of a segment, and its record.
+func (p *pages) head(number uint64) (*image, error) {
 	s := &image{number: number, pages: p, buf: p.b, bad: p.bad}
 	fault := func(err error) (*image, error) { return nil, fmt.Errorf("%s: %w", segmentName(number), err) }
-	if n := uint64(len(p.b)) / pageSize; p.meta.pages < 4 || p.meta.pages > n {
+	if n := p.count; p.meta.pages < 4 || p.meta.pages > n {
 		return fault(fmt.Errorf("%d pages of %d bytes are in use, the file has %d: it is truncated: %w", p.meta.pages, pageSize, n, ErrCorrupt))
 	}
 	p.used = make([]bool, p.meta.pages)
@@ -274,20 +315,8 @@ func (p *pages) image(number uint64) (*image, error) {
 			return fault(err)
 		}
 	}
-	// The entries' tree is walked for its structure here, so that the free list
-	// can be checked; s.entries walks it again for the values.
 	if len(s.recent) > 0 && s.record.format < apart {
 		return fault(fmt.Errorf("key %x beside the log: %w", s.recent[0].key, ErrCorrupt))
-	}
-	err = s.each(func(key, value []byte) error {
-		s.chunks += chunkSum(key, value)
-		return nil
-	})
-	if err != nil {
-		return fault(err)
-	}
-	if err := s.pages.checkFree(); err != nil {
-		return fault(err)
 	}
 	return s, nil
 }

@@ -21,6 +21,9 @@
 // Files of one directory are read with checks of our own before bbolt sees
 // them (pages.go), since bbolt trusts its pages.
 //
+// scrub.go verifies the sealed segments of an open log. rescue.go opens a log whose damage a snapshot covers,
+// and salvage.go reads any damaged log as far as it is intact.
+//
 // Read Store first, then Bolt.Write, then open.go and chain.go. The bytes on disk are
 // described in docs/formats/raftlog.md, why there are segments in
 // docs/decisions/0001-log-compaction.md.

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"go.etcd.io/bbolt"
@@ -26,6 +28,8 @@ type keeper struct {
 	spares []string // paths
 	image  []byte   // what a segment begins with; made when the first is wanted
 	limit  *spareLimit
+
+	damaged *sync.Map // Bolt.damaged
 }
 
 // spareLimit is the number of spares to keep. Any goroutine may set it.
@@ -58,8 +62,8 @@ type made struct {
 	err     error
 }
 
-func newKeeper(dir string, o Options, limit *spareLimit) *keeper {
-	k := &keeper{dir: dir, opts: o, jobs: make(chan job, 1), made: make(chan made, 1), done: make(chan struct{}), limit: limit}
+func newKeeper(dir string, o Options, limit *spareLimit, damaged *sync.Map) *keeper {
+	k := &keeper{dir: dir, opts: o, jobs: make(chan job, 1), made: make(chan made, 1), done: make(chan struct{}), limit: limit, damaged: damaged}
 	// Owns files that are not yet or no longer in use. Ends when jobs is closed;
 	// Bolt.Close waits for it. Where the process ends by a fault, nobody waits.
 	go func() {
@@ -85,6 +89,15 @@ func (k *keeper) do(j job) {
 			k.opts.Logger.Warn("closing a sealed log segment", "err", err)
 		}
 	}
+	j.retire = slices.DeleteFunc(j.retire, func(number uint64) bool {
+		_, damaged := k.damaged.LoadAndDelete(number)
+		if damaged {
+			if err := setAside(k.dir, number, os.Rename); err != nil {
+				k.opts.Logger.Warn("setting a damaged log segment aside", "err", err)
+			}
+		}
+		return damaged
+	})
 	rest, err := k.spare(j.retire)
 	if err != nil {
 		k.opts.Logger.Warn("recycling an old log segment", "err", err)

@@ -93,6 +93,10 @@ func (b *Bolt) open() error {
 		found.errVote = nil
 	}
 	c, err := readChainTail(b.dir, true, b.opts.Released)
+	damage := err
+	if isDamage(err) && b.opts.Snapshot != nil {
+		c, err = b.readAfterSnapshot(found, damage)
+	}
 	if err != nil {
 		return err
 	}
@@ -131,15 +135,20 @@ func (b *Bolt) open() error {
 	if err := sweep(b.dir); err != nil {
 		return err
 	}
-	if b.confirmer, err = newConfirmer(b.dir, now.done.dropped); err != nil {
-		return err
-	}
 	b.fresh, b.twice = !c.has, twiceAtStart
 	b.shape, b.loaded, b.sealed = c.shape(), &c.durable, c.sealed
 	b.shape.state.Term, b.shape.state.Vote = b.ballot.term, b.ballot.vote
+	if damage != nil {
+		if err := b.dropCovered(c, damage); err != nil {
+			return err
+		}
+	}
+	if b.confirmer, err = newConfirmer(b.dir, now.done.dropped); err != nil {
+		return err
+	}
 	b.todo.retire = c.leftover
 	b.publish()
-	b.keeper = newKeeper(b.dir, b.opts, &b.spares)
+	b.keeper = newKeeper(b.dir, b.opts, &b.spares, &b.damaged)
 	b.hand()
 	return nil
 }

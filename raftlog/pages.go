@@ -8,6 +8,7 @@ import (
 	"hash/fnv"
 	"io"
 	"os"
+	"slices"
 )
 
 // Our own reader of bbolt's file format. bbolt checksums its two meta pages and
@@ -78,11 +79,34 @@ type pages struct {
 	bad   error // what is wrong with the other meta page; nil if nothing
 	b     []byte
 	used  []bool // pages of the trees walked so far
+	count uint64 // of the pages that the file has, up to meta.pages
+
+	// With file, b is nil and pages are read on demand, onto stack. With transient, a page is valid only during its walk.
+	file      io.ReaderAt
+	stack     []byte
+	transient bool
 }
 
 // readPages reads the metas of f and all pages in use. It uses buf if that is
 // large enough. What isn't a bbolt file wraps ErrCorrupt.
 func readPages(f *os.File, buf []byte) (*pages, error) {
+	p, err := readMetas(f, f)
+	if err != nil {
+		return nil, err
+	}
+	size := int(p.count) * pageSize
+	if cap(buf) < size {
+		buf = make([]byte, size)
+	}
+	p.b = buf[:size]
+	if _, err := f.ReadAt(p.b, 0); err != nil {
+		return nil, diskError(err)
+	}
+	return p, nil
+}
+
+// readMetas reads the meta pages of f through r.
+func readMetas(f *os.File, r io.ReaderAt) (*pages, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, diskError(err)
@@ -91,7 +115,7 @@ func readPages(f *os.File, buf []byte) (*pages, error) {
 		return nil, fmt.Errorf("it is not a regular file: %w", ErrCorrupt)
 	}
 	var head [2 * pageSize]byte
-	n, err := f.ReadAt(head[:], 0)
+	n, err := r.ReadAt(head[:], 0)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, diskError(err)
 	}
@@ -110,14 +134,7 @@ func readPages(f *os.File, buf []byte) (*pages, error) {
 	default:
 		p.meta, p.other = m1, m0
 	}
-	size := int(min(p.meta.pages, uint64(info.Size())/pageSize)) * pageSize // image refuses a state that needs more
-	if cap(buf) < size {
-		buf = make([]byte, size)
-	}
-	p.b = buf[:size]
-	if _, err := f.ReadAt(p.b, 0); err != nil {
-		return nil, diskError(err)
-	}
+	p.count = min(p.meta.pages, uint64(info.Size())/pageSize) // image refuses a state that needs more
 	return p, nil
 }
 
@@ -128,7 +145,18 @@ func (p *pages) before() *pages {
 	if p.bad != nil || o.txid+1 != p.meta.txid {
 		return nil
 	}
-	return &pages{meta: o, b: p.b}
+	return &pages{meta: o, b: p.b, count: p.count}
+}
+
+// read returns n pages from id on, which the file has.
+func (p *pages) read(id, n uint64) ([]byte, error) {
+	if p.file == nil {
+		return p.b[id*pageSize:][:n*pageSize], nil
+	}
+	at, size := len(p.stack), int(n)*pageSize
+	p.stack = slices.Grow(p.stack, size)[:at+size]
+	_, err := p.file.ReadAt(p.stack[at:], int64(id)*pageSize)
+	return p.stack[at:], diskError(err)
 }
 
 // page returns the page id with its overflow, after marking it as used.
@@ -136,7 +164,10 @@ func (p *pages) page(id uint64) ([]byte, error) {
 	if id < 2 || id >= p.meta.pages {
 		return nil, fmt.Errorf("page %d of %d: %w", id, p.meta.pages, ErrCorrupt)
 	}
-	b := p.b[id*pageSize:]
+	b, err := p.read(id, 1)
+	if err != nil {
+		return nil, err
+	}
 	if self := binary.LittleEndian.Uint64(b); self != id {
 		return nil, fmt.Errorf("page %d calls itself %d: %w", id, self, ErrCorrupt)
 	}
@@ -150,7 +181,10 @@ func (p *pages) page(id uint64) ([]byte, error) {
 		}
 		p.used[i] = true
 	}
-	return b[:n*pageSize], nil
+	if n == 1 {
+		return b, nil
+	}
+	return p.read(id, n)
 }
 
 // element is one of a leaf page.
@@ -169,6 +203,9 @@ func (p *pages) walk(root uint64, f func(element) error) error {
 func (p *pages) walkIn(id uint64, low, end []byte, depth int, f func(element) error) error {
 	if depth > maxDepth {
 		return fmt.Errorf("page %d: the tree is deeper than %d: %w", id, maxDepth, ErrCorrupt)
+	}
+	if p.transient {
+		defer func(n int) { p.stack = p.stack[:n] }(len(p.stack))
 	}
 	b, err := p.page(id)
 	if err != nil {

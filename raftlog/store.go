@@ -65,6 +65,9 @@ type Options struct {
 	// their entries to it, newest segment first; they are valid only during the call. Load returns
 	// them as raft.Durable.Spans, and Bolt.Read reads them.
 	Released func([]raft.Entry)
+	// Snapshot, if set, is called when Open finds damage. It returns the last entry of a durable snapshot that it
+	// has verified, or zero. If the log after that entry is intact, Open compacts the log up to it and succeeds.
+	Snapshot func() raft.EntryID
 
 	openFile openFile // how bbolt opens a segment; tests replace it
 }

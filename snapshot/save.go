@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"path/filepath"
 
 	"github.com/raftkv/raftkv/raft"
 )
@@ -28,6 +30,11 @@ func (d *Dir) Save(meta raft.SnapshotMeta, next func() ([]byte, error)) error {
 func (d *Dir) save(meta raft.SnapshotMeta, next func() ([]byte, error)) error {
 	temp := d.file(meta.Last, tempSuffix)
 	f, err := d.fs.Create(temp)
+	if errors.Is(err, fs.ErrNotExist) && d.fs.Mkdir(d.path) == nil { // the directory was deleted
+		if err = d.fs.SyncDir(filepath.Dir(d.path)); err == nil {
+			f, err = d.fs.Create(temp)
+		}
+	}
 	if err != nil {
 		return err
 	}

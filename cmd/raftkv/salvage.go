@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -35,6 +36,7 @@ func newSalvage() *cobra.Command {
 			"memory as the node.\n\n" +
 			"It stops before an entry that it cannot apply and says what it left out; --skip-entry continues past that entry.\n" +
 			"Try the previous or a fixed binary on the nodes first: that loses nothing.\n\n" +
+			"Damage in entries that the snapshot covers loses nothing. At other damage it stops, and says what it left out.\n\n" +
 			"One node may have fewer entries than another. Choose the directory with the highest last entry, first by term,\n" +
 			"then by index; salvage and raftkv data check print it.",
 		Example: "  raftkv data salvage --dir /var/lib/raftkv salvaged.rkvbackup\n  raftkv data salvage --dir /var/lib/raftkv --skip-entry 48211 salvaged.rkvbackup",
@@ -126,13 +128,14 @@ func salvage(dir string, skip skipEntries, w, report io.Writer) error {
 
 	m, r := newMeter(report), backup.Recovery{Skip: skip}
 	p, err := r.Salvage(s.load, s.entries, s.snapshot.Config, func(applied raft.Index) {
-		m.show(int64(applied-s.snapshot.Last.Index), int64(s.last.Index-s.snapshot.Last.Index))
+		m.show(int64(applied-s.snapshot.Last.Index), int64(s.intact()-s.snapshot.Last.Index))
 	})
 	m.clear()
 	if err != nil {
 		return err
 	}
-	printLeftOut(report, &r, s.last.Index)
+	printLeftOut(report, &r, s.intact())
+	printDamage(report, s.damaged)
 	if p.Machine.Applied().Index == 0 {
 		return exitWith(exitDamaged, errors.New("no entry could be applied"))
 	}
@@ -194,6 +197,22 @@ func printLeftOut(w io.Writer, r *backup.Recovery, last raft.Index) {
 	}
 }
 
+// printDamage reports the entries that a damaged log has lost. log is nil if it is sound.
+func printDamage(w io.Writer, log *raftlog.Remains) {
+	if log == nil {
+		return
+	}
+	if log.Gap != nil {
+		fmt.Fprintf(w, "LEFT OUT  entries %d to %d, which may have been acknowledged: %v\n", log.Intact.Index+1, log.Last.Index, log.Gap)
+	}
+	if log.LostEnd != nil {
+		fmt.Fprintf(w, "LEFT OUT  any entries after %d, which may have been acknowledged: %v\n", log.Last.Index, log.LostEnd)
+	}
+	if log.Gap != nil || log.LostEnd != nil {
+		fmt.Fprintln(w, "          another node, or a backup with its log archive, may have them")
+	}
+}
+
 // remains is the content of a data directory, read without the cleanup that a start performs.
 type remains struct {
 	file     string // of snapshot; empty if there is none
@@ -202,9 +221,18 @@ type remains struct {
 	last     raft.EntryID
 	commit   raft.Index
 	fenced   bool
+	damaged  *raftlog.Remains // nil if the log is sound, not fenced, and reaches the snapshot
 }
 
-// readRemains reads the log, and finds the newest intact snapshot. It reports damaged snapshots.
+// intact returns the last entry that can be read.
+func (s *remains) intact() raft.Index {
+	if s.damaged != nil {
+		return s.damaged.Intact.Index
+	}
+	return s.last.Index
+}
+
+// readRemains reads the log, and finds the newest intact snapshot. It reports damaged files.
 func readRemains(dir string, rec identity.Record, report io.Writer) (*remains, error) {
 	if rec.Birth == nil {
 		return nil, fmt.Errorf("%s belongs to no cluster yet: there is nothing to salvage", dir)
@@ -212,11 +240,7 @@ func readRemains(dir string, rec identity.Record, report io.Writer) (*remains, e
 	if err := refuseDiverged(dir); err != nil {
 		return nil, err
 	}
-	log, read, err := raftlog.Read(filepath.Join(dir, daemon.LogDir))
-	if err != nil {
-		return nil, exitWith(daemon.LogCode(err), fmt.Errorf("%w; use another node", err))
-	}
-	s := &remains{snapshot: raft.SnapshotMeta{Config: rec.Birth.Configuration()}, fenced: log.Fence != raft.FenceNone}
+	s := &remains{snapshot: raft.SnapshotMeta{Config: rec.Birth.Configuration()}}
 	files, err := os.ReadDir(filepath.Join(dir, daemon.SnapshotDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -235,14 +259,35 @@ func readRemains(dir string, rec identity.Record, report io.Writer) (*remains, e
 		})
 		if err == nil {
 			break
-		} else if !errors.Is(err, snapshot.ErrDamaged) {
+		} else if !errors.Is(err, snapshot.ErrDamaged) && !errors.Is(err, syscall.EIO) {
 			return nil, err
 		}
 		fmt.Fprintf(report, "WARNING   %v\n", err)
 	}
 	s.last = s.snapshot.Last
-	if first := max(log.Base.Index, rec.Birth.Base); s.last.Index < first {
-		return nil, exitWith(exitDamaged, fmt.Errorf("%s has no usable snapshot of the entries up to %d; use another node", dir, first))
+	log, read, errLog := raftlog.Read(filepath.Join(dir, daemon.LogDir))
+	first := max(log.Base.Index, rec.Birth.Base)
+	noSnapshot := exitWith(exitDamaged, fmt.Errorf("%s has no usable snapshot of the entries up to %d; use another node", dir, first))
+	if s.last.Index < rec.Birth.Base {
+		return nil, noSnapshot
+	}
+	s.fenced = log.Fence != raft.FenceNone
+	// A fence may stand for a damaged last write, which Read drops.
+	if errLog != nil || s.last.Index < first || s.fenced && raftlog.Holds(log, s.last) {
+		d, err := raftlog.Salvage(filepath.Join(dir, daemon.LogDir), s.last)
+		switch {
+		case err != nil:
+			return nil, exitWith(daemon.LogCode(err), fmt.Errorf("%w; use another node", err))
+		case d.Intact.Index == 0 && errLog == nil:
+			return nil, noSnapshot
+		case d.Intact.Index == 0:
+			return nil, exitWith(daemon.LogCode(errLog), fmt.Errorf("%w; nothing precedes the damage, use another node", errLog))
+		case errLog != nil:
+			fmt.Fprintf(report, "WARNING   %s\n", strings.TrimSuffix(errLog.Error(), ": "+raftlog.ErrCorrupt.Error()))
+		}
+		s.damaged, s.entries, s.last, s.fenced = d, d.Entries, d.Last, s.fenced || d.Fence != raft.FenceNone
+		s.commit = max(s.snapshot.Last.Index, min(d.Commit, s.last.Index))
+		return s, nil
 	}
 	// As at a start, a log that does not contain the snapshot's last entry is outdated.
 	if !raftlog.Holds(log, s.last) {

@@ -110,9 +110,56 @@ func TestSalvageRefusesAnUnusableDirectory(t *testing.T) {
 	if err := os.Truncate(snapshots[0], 60); err != nil {
 		t.Fatal(err)
 	}
-	runSaying(t, exitDamaged, args, "no usable snapshot of the entries up to 2")
+	damageEntry(t, dir, poisonedLog()[0])
+	runSaying(t, exitDamaged, args, "nothing precedes the damage")
 	if left, _ := os.ReadDir(filepath.Dir(file)); len(left) > 0 {
 		t.Errorf("%s was written", left[0].Name())
+	}
+}
+
+// damageEntry changes a byte of an entry in the first segment.
+func damageEntry(t *testing.T, dir string, e raft.Entry) {
+	t.Helper()
+	path := filepath.Join(dir, daemon.LogDir, "log-0000000000000001.db")
+	b, err := os.ReadFile(path)
+	if err != nil || !bytes.Contains(b, e.Data) {
+		t.Fatalf("entry %d is not in the file: %v", e.Index, err)
+	}
+	wrong := bytes.Clone(e.Data)
+	wrong[len(wrong)-1]++
+	if err := os.WriteFile(path, bytes.ReplaceAll(b, e.Data, wrong), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestSalvageOfADamagedLog(t *testing.T) {
+	log, out := entries(raft.EntryID{Term: 3, Index: 1}, 9), t.TempDir()
+	var writes []*raft.Write
+	for i := range log {
+		writes = append(writes, &raft.Write{Seq: uint64(i + 1), State: raft.HardState{Term: 3, Commit: raft.Index(i)}, Entries: log[i : i+1]})
+	}
+	dir, _ := survivor(t, append(writes, &raft.Write{Seq: 10, State: raft.HardState{Term: 3, Commit: 9}, Base: log[0].EntryID})...)
+	salvage := func(name string) []string { return []string{"data", "salvage", "--dir", dir, filepath.Join(out, name)} }
+
+	// The snapshot is lost, but the compacted entry is still in the segment.
+	runSaying(t, exitOK, salvage("replayed"))
+	wantBackup(t, out+"/replayed", 9, 9)
+
+	rec, err := identity.Read(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	saveSnapshot(t, dir, raft.SnapshotMeta{Last: log[2].EntryID, Config: rec.Birth.Configuration()})
+	damageEntry(t, dir, log[1])
+	runSaying(t, exitOK, salvage("covered"), "WARNING", "entry 2: checksum")
+	wantBackup(t, out+"/covered", 9, 9)
+
+	damageEntry(t, dir, log[6])
+	before := bytesOf(t, dir)
+	runSaying(t, exitOK, salvage("cut"), "index 9 of term 3", "LEFT OUT  entries 7 to 9", "entry 7 in log-0000000000000001.db is damaged")
+	wantBackup(t, out+"/cut", 6, 6)
+	if !maps.Equal(before, bytesOf(t, dir)) {
+		t.Error("salvage changed the directory")
 	}
 }
 

@@ -41,6 +41,7 @@ func (d *daemon) openNode() error {
 	var logLevel uint32 // the highest in the entries that stay on disk
 	store, err := raftlog.Open(filepath.Join(dir, LogDir), raftlog.Options{
 		LockTimeout: d.cfg.Disk.OpenTimeout, Logger: d.log,
+		Snapshot: func() raft.EntryID { return VerifiedSnapshot(dir) },
 		Released: func(entries []raft.Entry) {
 			for _, e := range entries {
 				logLevel = max(logLevel, statemachine.LevelOf(e))
@@ -155,8 +156,8 @@ func (d *daemon) logFault(err error) error {
 	code := LogCode(err)
 	if errors.Is(err, raftlog.ErrCorrupt) {
 		err = fmt.Errorf("%w: nothing was changed; if the other nodes have a quorum, replace this one: raftkv member remove %s on one of"+
-			" them, empty %s, start this node, raftkv member add and promote it; if it is alone, restore a backup (raftkv "+
-			"data check %s shows details)", err, d.cfg.Node.Name, d.cfg.Node.DataDir, d.cfg.Node.DataDir)
+			" them, empty %s, start this node, raftkv member add and promote it; if it is alone, restore a backup, or "+
+			"save what precedes the damage with raftkv data salvage (raftkv data check %s shows details)", err, d.cfg.Node.Name, d.cfg.Node.DataDir, d.cfg.Node.DataDir)
 	}
 	return exit.With(code, err)
 }
