@@ -1,9 +1,11 @@
-// Package load is the one closed-loop load generator every system is measured with.
+// Package load is the one load generator every system is measured with. Its clients send as fast as they get replies,
+// unless Config.Rate or Config.Think sets their pace.
 package load
 
 import (
 	"crypto/rand"
 	"errors"
+	mathrand "math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,9 +45,16 @@ type Config struct {
 	Writes [][]string
 	Seq    bool // write each key once, in order, then stop
 	Count  int  // if above 0, stop after this many operations instead of after Dur
-	Warm   time.Duration
-	Dur    time.Duration
-	PIDs   []int
+	// Scatter makes Seq write the keys in scattered order, which costs an ordered index more.
+	Scatter bool
+	// Rate, if above 0, is the requests per second of all clients. They arrive at random times (a Poisson process), and
+	// their latency counts from the arrival, so it includes the wait for earlier requests of the same client.
+	Rate float64
+	// Think is the longest pause of a client between a reply and its next request; each pause is random.
+	Think time.Duration
+	Warm  time.Duration
+	Dur   time.Duration
+	PIDs  []int
 }
 
 // Result is what one run measured.
@@ -55,7 +64,8 @@ type Result struct {
 	Rate         float64
 	P50, P99     time.Duration
 	P999, Max    time.Duration
-	ServerCPU    float64 // CPU seconds of all server processes per 1000 operations
+	WriteP99     time.Duration // of the requests that are not reads
+	ServerCPU    float64       // CPU seconds of all server processes per 1000 operations
 	ClientCPU    float64
 	WriteBytes   float64 // bytes the servers wrote per operation
 	CtxSwitches  float64 // voluntary context switches of the servers per operation
@@ -78,7 +88,39 @@ func fmtKey(b []byte, n uint64) {
 	}
 }
 
-// Run drives one closed-loop run.
+// key returns the number of the i-th key that Seq writes.
+func (c *Config) key(i uint64) uint64 {
+	if c.Scatter {
+		const prime = 2654435761 // above any number of keys, so this is a permutation
+		i = i * prime % uint64(c.Keys)
+	}
+	return uint64(c.FirstKey) + i
+}
+
+// arrival waits until a client's next request is due, and returns the time from which its latency counts.
+func (c *Config) arrival(previous time.Time) time.Time {
+	if c.Rate > 0 {
+		at := previous.Add(time.Duration(mathrand.ExpFloat64() * float64(c.Clients*c.Depth) / c.Rate * float64(time.Second)))
+		time.Sleep(time.Until(at))
+		return at
+	}
+	if c.Think > 0 {
+		time.Sleep(mathrand.N(c.Think))
+	}
+	return time.Now()
+}
+
+func histogram(lats ...[]uint32) *hdrhistogram.Histogram {
+	h := hdrhistogram.New(1, 6e9, 3)
+	for _, l := range lats {
+		for _, v := range l {
+			h.RecordValue(int64(max(v, 1)))
+		}
+	}
+	return h
+}
+
+// Run drives one run.
 func Run(c Config) (Result, error) {
 	if c.Depth < 1 {
 		c.Depth = 1
@@ -141,7 +183,7 @@ func Run(c Config) (Result, error) {
 			cn.close()
 		}
 	}()
-	lats := make([][]uint32, c.Clients)
+	writeLats, readLats := make([][]uint32, c.Clients), make([][]uint32, c.Clients) // in units of 100 ns
 	var errs, seq atomic.Int64
 	var firstErr atomic.Value
 	var wg sync.WaitGroup
@@ -166,8 +208,8 @@ func Run(c Config) (Result, error) {
 			for j := range keys {
 				keys[j] = make([]byte, KeyLen)
 			}
-			lat := make([]uint32, 0, 4096)
-			for {
+			var writes, reads []uint32
+			for t := t0; ; {
 				n, b := c.Depth, int64(0)
 				if counted {
 					if b = seq.Add(int64(n)) - int64(n); b >= int64(c.Count) {
@@ -177,7 +219,7 @@ func Run(c Config) (Result, error) {
 				}
 				if c.Seq {
 					for j := 0; j < n; j++ {
-						fmtKey(keys[j], uint64(c.FirstKey+j)+uint64(b))
+						fmtKey(keys[j], c.key(uint64(b)+uint64(j)))
 						kinds[j] = Set
 					}
 				} else {
@@ -199,7 +241,7 @@ func Run(c Config) (Result, error) {
 					o := int(rnd() % window)
 					vals[j] = pool[o : o+c.ValueLen]
 				}
-				t := time.Now()
+				t = c.arrival(t)
 				err := cn.batch(n, kinds, keys, vals)
 				e := time.Now()
 				if err != nil {
@@ -227,12 +269,16 @@ func Run(c Config) (Result, error) {
 				}
 				if e.After(from) {
 					l := uint32(e.Sub(t) / 100)
-					for j := 0; j < n; j++ {
-						lat = append(lat, l)
+					for _, kind := range kinds[:n] {
+						if kind == Get || kind == StaleGet {
+							reads = append(reads, l)
+						} else {
+							writes = append(writes, l)
+						}
 					}
 				}
 			}
-			lats[i] = lat
+			writeLats[i], readLats[i] = writes, reads
 		}(i)
 	}
 	time.Sleep(time.Until(from))
@@ -257,15 +303,13 @@ func Run(c Config) (Result, error) {
 			return Result{}, errors.New("clients did not stop within 30 s of the end")
 		}
 	}
-	h := hdrhistogram.New(1, 6e9, 3)
-	for _, l := range lats {
-		for _, v := range l {
-			h.RecordValue(int64(max(v, 1)))
-		}
-	}
+	h := histogram(readLats...)
+	writes := histogram(writeLats...)
+	h.Merge(writes)
 	q := func(p float64) time.Duration { return time.Duration(h.ValueAtQuantile(p)) * 100 }
 	n := h.TotalCount()
 	r := Result{Ops: n, Errs: errs.Load(), Elapsed: el, Rate: float64(n) / el.Seconds(), P50: q(50), P99: q(99), P999: q(99.9), Max: time.Duration(h.Max()) * 100}
+	r.WriteP99 = time.Duration(writes.ValueAtQuantile(99)) * 100
 	r.ErrorKinds = failed.String()
 	if e, ok := firstErr.Load().(string); ok {
 		r.FirstError = e

@@ -4,8 +4,11 @@ import (
 	"bufio"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // serveSets answers the SETs of one connection with reply, and returns its address. Values must be empty.
@@ -58,4 +61,34 @@ func TestCountedRunStaysInItsKeys(t *testing.T) {
 			t.Fatalf("wrote %s, which is none of the first 3 keys", key)
 		}
 	}
+}
+
+func TestScatteredLoadWritesEachKeyOnce(t *testing.T) {
+	keys := make(chan string, 1000)
+	addr := serveSets(t, func(key string) string { keys <- key; return "+OK" })
+	if _, err := Run(Config{Proto: "resp", Addrs: []string{addr}, Clients: 1, Depth: 16, Keys: 100, Seq: true, Scatter: true}); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for len(keys) > 0 {
+		got = append(got, <-keys)
+	}
+	sorted := slices.Compact(slices.Sorted(slices.Values(got)))
+	if len(got) != 100 || len(sorted) != 100 || sorted[99] != "k000000000000099" || slices.IsSorted(got) {
+		t.Errorf("keys %q", got)
+	}
+}
+
+func TestArrivalsDoNotWaitForReplies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, start := Config{Clients: 4, Depth: 1, Rate: 1000}, time.Now()
+		time.Sleep(time.Hour) // the server has not replied for this long
+		at := start
+		for range 10_000 {
+			at = c.arrival(at)
+		}
+		if took := at.Sub(start); took < 37*time.Second || took > 43*time.Second {
+			t.Errorf("10,000 requests of one of four clients arrived in %v of virtual time, want 40 s", took)
+		}
+	})
 }

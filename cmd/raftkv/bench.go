@@ -32,15 +32,18 @@ func newBench() *cobra.Command {
 		Short: "Benchmark a cluster or any other Redis-compatible server",
 		Long: "bench sends SETs and GETs from many connections and prints throughput, latencies and errors. Each connection\n" +
 			"waits for its replies before it sends more. It writes to keys that begin with \"key:\".\n\n" +
+			"With --rate, requests arrive at random times and their latency counts from the arrival, so that a pause of the\n" +
+			"server shows in every request that it delays. If op/s stays below the rate, add connections or lower the rate.\n\n" +
 			"Connections are spread over the endpoints; those to a follower include the cost of forwarding. Error replies\n" +
 			"(by prefix) and requests on lost connections are counted separately from throughput and latencies. The outcome\n" +
 			"of a SET on a lost connection is unknown. bench exits with status 1 if any request or connection failed.",
-		Example: "  raftkv bench --clients 64 --duration 30s\n  raftkv bench --reads 90 --value 1024 -o json\n  raftkv bench --endpoints 127.0.0.1:6379 --pipeline 16",
+		Example: "  raftkv bench --clients 64 --duration 30s\n  raftkv bench --reads 90 --value 1024 --rate 5000 -o json\n  raftkv bench --endpoints 127.0.0.1:6379 --pipeline 16",
 		Args:    cobra.NoArgs,
 	})
 	fl := cmd.Flags()
 	fl.IntVarP(&c.Clients, "clients", "c", 64, "connections")
 	fl.IntVarP(&c.Pipeline, "pipeline", "P", 1, "pipelined requests per connection")
+	fl.IntVar(&c.Rate, "rate", 0, "requests per second of all connections; 0: as fast as replies come")
 	fl.IntVar(&c.Reads, "reads", 0, "percent of GETs; the rest are SETs")
 	fl.IntVar(&c.Scripts, "scripts", 0, "percent of EVALs, each with one GET and one SET of a key")
 	fl.BoolVar(&c.Stale, "stale", false, "use READONLY: every node serves reads, which may be stale")
@@ -246,7 +249,7 @@ func printBench(w io.Writer, form string, c *load.Config, r *load.Result) error 
 	if form == outJSON {
 		return printJSON(w, map[string]any{
 			"endpoints": c.Endpoints, "clients": c.Clients, "pipeline": c.Pipeline, "value_bytes": c.Value, "keys": c.Keys, "reads_percent": c.Reads, "scripts_percent": c.Scripts,
-			"stale": c.Stale, "seconds": r.Elapsed.Seconds(), "results": rows, "lost_connections": r.Reconnects, "first_error": r.FirstError,
+			"stale": c.Stale, "rate": c.Rate, "seconds": r.Elapsed.Seconds(), "results": rows, "lost_connections": r.Reconnects, "first_error": r.FirstError,
 		})
 	}
 	head := []string{"kind", "ops", "op/s", "mean ms", "p50", "p90", "p99", "p99.9", "max", "errors"}

@@ -19,6 +19,7 @@ type client struct {
 	values   []byte
 	rand     *rand.Rand
 	from, to time.Time // what ends in between is measured
+	arrival  time.Time // of the latest batch, with a Rate
 
 	nc   net.Conn
 	held atomic.Pointer[net.Conn] // nc, for whoever breaks the run off
@@ -52,18 +53,29 @@ func (k *client) run(ctx context.Context) {
 	defer k.drop()
 	for ctx.Err() == nil && time.Now().Before(k.to) {
 		if k.nc == nil && !k.connect(ctx) {
-			k.wait(ctx)
+			k.wait(ctx, pause)
 			continue
 		}
-		if !k.batch(ctx) {
-			k.wait(ctx)
+		if began := k.nextArrival(ctx); began.Before(k.to) && !k.batch(ctx, began) {
+			k.wait(ctx, pause)
 		}
 	}
 }
 
-func (k *client) wait(ctx context.Context) {
+// nextArrival waits until the next batch is due, and returns the time from which its latency counts.
+func (k *client) nextArrival(ctx context.Context) time.Time {
+	if k.cfg.Rate == 0 {
+		return time.Now()
+	}
+	mean := float64(k.cfg.Clients) * float64(k.cfg.Pipeline) / float64(k.cfg.Rate)
+	k.arrival = k.arrival.Add(time.Duration(min(k.rand.ExpFloat64()*mean, 1e9) * float64(time.Second)))
+	k.wait(ctx, time.Until(k.arrival))
+	return k.arrival
+}
+
+func (k *client) wait(ctx context.Context, d time.Duration) {
 	select {
-	case <-time.After(min(pause, time.Until(k.to))):
+	case <-time.After(min(d, time.Until(k.to))):
 	case <-ctx.Done():
 	}
 }
@@ -120,7 +132,7 @@ func (k *client) ask() (resp.Value, error) {
 }
 
 // batch sends the next requests and takes their answers. It returns false after an error.
-func (k *client) batch(ctx context.Context) bool {
+func (k *client) batch(ctx context.Context, began time.Time) bool {
 	k.out, k.kinds = k.out[:0], k.kinds[:0]
 	for range k.cfg.Pipeline {
 		kind := Set
@@ -143,8 +155,7 @@ func (k *client) batch(ctx context.Context) bool {
 			k.out = resp.AppendRequest(k.out, []byte("SET"), key, value)
 		}
 	}
-	began := time.Now()
-	_ = k.nc.SetDeadline(began.Add(k.cfg.Timeout))
+	_ = k.nc.SetDeadline(time.Now().Add(k.cfg.Timeout))
 	if ctx.Err() != nil {
 		return false // nobody would set the deadline back
 	}

@@ -1,9 +1,8 @@
-// Package load drives a server of the Redis protocol with a closed loop of
-// clients and says how quick it was, and what went wrong.
+// Package load drives a server of the Redis protocol and reports its throughput, latency and errors.
 //
 // Each client has one connection and sends its next requests when the last ones are
 // answered. So a server that stands still is asked nothing meanwhile, and what its
-// latency would have been to others does not show: compare latencies at equal rates.
+// latency would have been to others does not show, unless Config.Rate is set.
 //
 // Read Config first, then Run.
 package load
@@ -33,6 +32,9 @@ type Config struct {
 	Scripts  int // percent of EVALs, of a script that GETs a key and SETs it; the rest are SETs
 	// Stale sends READONLY first: reads may be old and are served by every node.
 	Stale bool
+	// Rate, if above 0, is the requests per second of all clients. They arrive at random times (a Poisson process), and
+	// their latency counts from the arrival, so it includes the wait for earlier requests of the same client.
+	Rate int
 
 	Warm     time.Duration // not measured, before
 	Duration time.Duration // measured
@@ -62,6 +64,7 @@ func (c *Config) Check() error {
 	check(c.Value >= 0 && c.Value <= MaxValue, "value not in 0..512 MiB")
 	check(c.Reads >= 0 && c.Reads <= 100, "reads not in 0..100")
 	check(c.Scripts >= 0 && c.Reads+c.Scripts <= 100, "scripts not in 0..100, or more than 100 with reads")
+	check(c.Rate >= 0, "rate below zero")
 	check(c.Duration > 0, "duration not above zero")
 	check(c.Warm >= 0, "warm-up below zero")
 	check(c.Timeout > 0, "timeout not above zero")
@@ -152,7 +155,7 @@ func Run(ctx context.Context, c Config, tell func(elapsed time.Duration, ok, err
 	for i := range clients {
 		k := &client{
 			cfg: &c, endpoint: c.Endpoints[i%len(c.Endpoints)], values: value,
-			rand: rand.New(rand.NewPCG(c.Seed, uint64(i))), from: from, to: to,
+			rand: rand.New(rand.NewPCG(c.Seed, uint64(i))), from: from, to: to, arrival: from.Add(-c.Warm),
 		}
 		clients[i] = k
 		all.Add(1)

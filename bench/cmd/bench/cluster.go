@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"text/template"
 	"time"
 
@@ -42,12 +43,16 @@ type system struct {
 	BudgetEnv  string `json:"budget_env"`  // variable that sets the memory budget, in a system with raftkv's metrics
 	Forwards   bool   `json:"forwards"`    // followers serve writes and linearizable reads
 	Scripts    bool   `json:"scripts"`     // has EVAL
+
+	SnapshotCmd   string `json:"snapshot_cmd"`    // starts a snapshot or a rewrite of the log in the background
+	PeerListenEnv string `json:"peer_listen_env"` // variable that makes a node listen for peers at another address than theirs
 }
 
 type node struct {
 	ID, ClientPort, PeerPort, HTTPPort int
 	Dir                                string
 	cmd                                *exec.Cmd
+	env                                []string
 }
 
 type tdata struct {
@@ -130,7 +135,7 @@ func (c *cluster) startNode(n *node) {
 	check(err)
 	cmd.Stdout, cmd.Stderr = lf, lf
 	cmd.Dir = n.Dir
-	cmd.Env = append(os.Environ(), c.s.Env...)
+	cmd.Env = slices.Concat(os.Environ(), c.s.Env, n.env)
 	check(cmd.Start())
 	lf.Close()
 	n.cmd = cmd

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"time"
@@ -68,6 +69,35 @@ func full(s *system, rep int, percents []int) {
 		if h.exited > 0 {
 			return
 		}
+	}
+}
+
+// changingSizes fills nodes to 90 % with values of one size, measures overwrites, deletes three quarters of the keys
+// at random, and goes on with larger values. A heap that is not compacted cannot reuse the gaps.
+func changingSizes(s *system) {
+	c, _ := startBudgeted(s)
+	defer c.stop()
+	_, i := c.leaderFirst()
+	leader := c.nodes[i]
+	var firstCPU float64
+	for round, size := range []int{1000, 1400, 2300} {
+		const keyOverhead = 100
+		free := 0.9*leader.metric("raftkv_data_limit_bytes") - leader.metric("raftkv_data_bytes")
+		lc := c.overwrites(int(free) / (size + size/16 + keyOverhead))
+		lc.FirstKey, lc.ValueLen = (round+1)*1e8, size
+		fill, remove := lc, lc
+		fill.Seq, fill.Scatter = true, true
+		c.mustWrite("fill the nodes", fill)
+		lc.Dur = max(lc.Dur, *long/3)
+		cpu := c.measure(fmt.Sprintf("%d B after smaller values", size), 0, lc).ServerCPU * 1000
+		if round == 0 {
+			firstCPU = cpu
+		}
+		peak := c.health().peakMiB
+		addRow(&sizeRows, "| %s | %d | %d | %.0f | %.1f | %.2f | %d (%d %%) |", s.Name, *budget, size, leader.metric("raftkv_data_bytes")/(1<<20),
+			cpu, cpu/firstCPU, peak, peak*100/int64(*budget))
+		remove.Writes, remove.Count = [][]string{{"DEL", "KEY"}}, int(float64(lc.Keys)*math.Log(4)) // hits three quarters of the keys
+		c.mustWrite("delete keys", remove)
 	}
 }
 

@@ -21,35 +21,40 @@ import (
 )
 
 var (
-	binDir   = flag.String("bin", "", "directory of the built systems, kept for the next run (default: a temp directory, built anew)")
-	dataDir  = flag.String("data", "", "scratch directory for data (default: a temp directory)")
-	names    = flag.String("system", "raftkv,etcd,hraft-bolt,hraft-bolt-tuned,hraft-wal,dragonboat,redis-single", "systems, comma-separated")
-	extra    = flag.String("systems", "", "a further systems.json whose entries are added to the built-in ones")
-	tests    = flag.String("tests", "write,pipe,read,stale,mixed,large", "write,pipe,read,stale,mixed,large,append,collections,script,follower,sustained,sustained-16k,full,catchup,failover,failover-fast,freeze,freeze-fast,restart,fsync")
-	clients  = flag.String("clients", "1,64,256,1024", "client counts")
-	dur      = flag.Duration("d", 1200*time.Millisecond, "measured time of one run")
-	warm     = flag.Duration("warm", 300*time.Millisecond, "warm-up of one run")
-	long     = flag.Duration("long", 30*time.Second, "least measured time of one run of the tests sustained, sustained-16k and full")
-	reps     = flag.Int("reps", 3, "repetitions; the table has the median, without -interleave the one with the least noise")
-	keys     = flag.Int("keys", 100000, "key space")
-	value    = flag.Int("value", 256, "value bytes")
-	rkeys    = flag.Int("restart-keys", 1000000, "keys of the restart test")
-	rupdates = flag.Int("restart-updates", 0, "overwrites of random keys between the load and the restart")
-	budget   = flag.Int("budget", 1024, "MiB of memory for each node in the tests full and catchup")
-	fills    = flag.String("fill", "5,90", "how full the nodes are in the test full, in ascending percent of the data limit")
-	doBuild  = flag.Bool("build", true, "build raftkv, and the peers that -bin lacks; false uses the programs in -bin")
-	failN    = flag.Int("failovers", 5, "leader kills or freezes")
-	jsonOut  = flag.String("json", "", "append one JSON line per run to this file")
-	keep     = flag.Bool("keep", false, "keep the scratch directory")
-	slowSync = flag.Duration("sync-delay", 0, "make each fsync and fdatasync of the systems take this much longer, as on a slower disk; needs strace")
-	srcDir   = flag.String("src", ".", "the bench module's directory (for building peers)")
-	noiseMax = flag.Float64("noise", 0.25, "repeat a run during which other processes used more user-mode cores than this")
-	together = flag.Bool("interleave", true, "keep all systems up and take turns, load by load; the table shows the median repetition")
-	quiet    = flag.Duration("wait-quiet", 0, "wait this long in all, before runs, for other processes to use little CPU")
-	retries  = flag.Int("retries", 1, "how often to repeat it")
-	all      []*cluster
-	allMu    sync.Mutex
-	jsonFile *os.File
+	binDir    = flag.String("bin", "", "directory of the built systems, kept for the next run (default: a temp directory, built anew)")
+	dataDir   = flag.String("data", "", "scratch directory for data (default: a temp directory)")
+	names     = flag.String("system", "raftkv,etcd,hraft-bolt,hraft-bolt-tuned,hraft-wal,dragonboat,redis-single", "systems, comma-separated")
+	extra     = flag.String("systems", "", "a further systems.json whose entries are added to the built-in ones")
+	tests     = flag.String("tests", "write,pipe,read,stale,mixed,large", "write,pipe,read,stale,mixed,large,append,collections,script,follower,sustained,sustained-16k,full,sizes,catchup,steady,distant,failover,failover-fast,freeze,freeze-fast,restart,fsync")
+	clients   = flag.String("clients", "1,64,256,1024", "client counts")
+	dur       = flag.Duration("d", 1200*time.Millisecond, "measured time of one run")
+	warm      = flag.Duration("warm", 300*time.Millisecond, "warm-up of one run")
+	long      = flag.Duration("long", 30*time.Second, "least measured time of one run of the tests sustained, sustained-16k and full")
+	reps      = flag.Int("reps", 3, "repetitions; the table has the median, without -interleave the one with the least noise")
+	keys      = flag.Int("keys", 100000, "key space")
+	value     = flag.Int("value", 256, "value bytes")
+	rkeys     = flag.Int("restart-keys", 1000000, "keys of the restart test")
+	rupdates  = flag.Int("restart-updates", 0, "overwrites of random keys between the load and the restart")
+	scatter   = flag.Bool("scatter", false, "load keys in scattered order, as the test steady always does")
+	skeys     = flag.Int("steady-keys", 3000000, "keys of -value bytes in the test steady")
+	rate      = flag.Float64("rate", 8000, "requests per second in the test steady")
+	steadyFor = flag.Duration("steady", 75*time.Second, "measured time of the test steady")
+	roundTrip = flag.Duration("round-trip", 80*time.Millisecond, "round trip between nodes in the test distant")
+	budget    = flag.Int("budget", 1024, "MiB of memory for each node in the tests full, sizes and catchup")
+	fills     = flag.String("fill", "5,90", "how full the nodes are in the test full, in ascending percent of the data limit")
+	doBuild   = flag.Bool("build", true, "build raftkv, and the peers that -bin lacks; false uses the programs in -bin")
+	failN     = flag.Int("failovers", 5, "leader kills or freezes")
+	jsonOut   = flag.String("json", "", "append one JSON line per run to this file")
+	keep      = flag.Bool("keep", false, "keep the scratch directory")
+	slowSync  = flag.Duration("sync-delay", 0, "make each fsync and fdatasync of the systems take this much longer, as on a slower disk; needs strace")
+	srcDir    = flag.String("src", ".", "the bench module's directory (for building peers)")
+	noiseMax  = flag.Float64("noise", 0.25, "repeat a run during which other processes used more user-mode cores than this")
+	together  = flag.Bool("interleave", true, "keep all systems up and take turns, load by load; the table shows the median repetition")
+	quiet     = flag.Duration("wait-quiet", 0, "wait this long in all, before runs, for other processes to use little CPU")
+	retries   = flag.Int("retries", 1, "how often to repeat it")
+	all       []*cluster
+	allMu     sync.Mutex
+	jsonFile  *os.File
 )
 
 // check ends the run, with the tables of what was measured until then.
@@ -196,6 +201,15 @@ func main() {
 			}
 			if has("full") && s.BudgetEnv != "" {
 				full(s, rep, percents)
+			}
+			if has("sizes") && s.BudgetEnv != "" {
+				changingSizes(s)
+			}
+			if has("steady") && s.SnapshotCmd != "" {
+				steady(s, rep)
+			}
+			if has("distant") && s.PeerListenEnv != "" {
+				distant(s, rep)
 			}
 			if has("catchup") && s.BudgetEnv != "" && s.Nodes >= 3 {
 				l := catchUp(s)

@@ -117,7 +117,7 @@ func (c *cluster) bulk(keys int) load.Config {
 
 func (c *cluster) seqLoad(n int) load.Result {
 	lc := c.bulk(n)
-	lc.Seq = true
+	lc.Seq, lc.Scatter = true, *scatter
 	return c.mustWrite("load the keys", lc)
 }
 

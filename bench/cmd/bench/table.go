@@ -3,18 +3,27 @@ package main
 import (
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"time"
 )
 
 // What was measured besides recs, as rows of tables.
-var fsyncs, failovers, fulls, catchUps []string
+var fsyncs, failovers, fulls, sizeRows, catchUps, steadyRows, distantRows []string
 
 var restarts []restartRec
 
 // notCounted are runs that say nothing of a system, and why.
 var notCounted []string
+
+// addRow appends a row to a table and prints it as progress.
+func addRow(rows *[]string, format string, args ...any) {
+	*rows = append(*rows, fmt.Sprintf(format, args...))
+	fmt.Fprintln(os.Stderr, (*rows)[len(*rows)-1])
+}
+
+func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // report prints all that was measured.
 func report(w io.Writer) {
@@ -33,6 +42,9 @@ func report(w io.Writer) {
 		{"| system | clients | op/s under strace | node 1: calls per op | node 2 | node 3 |", fsyncs},
 		{"| system | test | median ms without writes | each, ms |", failovers},
 		{"| system | budget MiB | % full | s | op/s | over the first row | disk bytes per byte, each node | errors | snapshots | aborted | peak RSS of a node MiB (of the budget) | nodes exited |", fulls},
+		{"| system | budget MiB | value bytes | data MiB | server CPU µs per overwrite | over the first row | peak RSS of a node MiB (of the budget) |", sizeRows},
+		{"| system | keys | requests/s | p50 ms | p99 of SET ms | p99.9 ms | longest ms | errors |", steadyRows},
+		{"| system | round trip ms | median SET ms: 1 client | 32 clients with pauses | ratio |", distantRows},
 		{"| system | values MiB | missed by a follower MiB | snapshots it fetched | its start -> caught up ms |", catchUps},
 		{"| system | keys | load s | load: server CPU s | RSS of all nodes MiB | peak RSS MiB | disk of all nodes MiB | updates | all nodes killed -> first linearizable read ms | -> first write ms |", restartRows},
 		{"| ratio within a repetition | time to load: median (95 % interval) | RSS | restart until the first write |", restartRatios(restarts)},
@@ -74,7 +86,7 @@ func table() string {
 	})
 	var b strings.Builder
 	b.WriteString("| test | clients | depth | system | op/s | p50 ms | p99 ms | p99.9 ms | server CPU s/kop | client CPU s/kop | disk KiB/op | errors | noise cores | op/s, all repetitions |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|---|\n")
-	ms := func(d time.Duration) string { return fmt.Sprintf("%.3f", float64(d.Microseconds())/1000) }
+	ms := func(d time.Duration) string { return fmt.Sprintf("%.3f", millis(d)) }
 	for _, k := range ks {
 		v := m[k]
 		// the quietest repetition, not the fastest
