@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
+	"net"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -35,6 +38,8 @@ type LockOptions struct {
 	NoWait bool
 	// OnWait, if set, is called when Lock starts to wait for a holder, with its host name and process id.
 	OnWait func(holder string)
+	// OnError, if set, is called with the first error of each outage that Lock waits out.
+	OnError func(error)
 }
 
 // Validate reports whether the durations are in range.
@@ -74,12 +79,14 @@ type Lock struct {
 	cancel  context.CancelCauseFunc
 	stopped chan struct{} // closed when renewals have ended
 
-	mu     sync.Mutex
-	expiry time.Time
+	mu      sync.Mutex
+	expiry  time.Time
+	failure error // of the last request, nil if it succeeded
 }
 
 // Lock acquires the lock that is stored at key. It waits until the lock is free or ctx ends, also across
-// an outage of the cluster once a node has answered; waiters are not served in order. ctx applies only
+// an outage of the cluster once a node has answered, but not across errors that only an operator can fix, such as
+// a refused certificate or ErrOtherCluster. Waiters are not served in order. ctx applies only
 // to the wait. Do the protected work under Lock.Context, and then call Lock.Unlock.
 func (c *Client) Lock(ctx context.Context, key string, o LockOptions) (*Lock, error) {
 	if err := o.Validate(); err != nil {
@@ -135,7 +142,7 @@ const lockPoll = 200 * time.Millisecond
 
 // acquire returns once the key holds l.owner and has been renewed.
 func (l *Lock) acquire(ctx context.Context) (err error) {
-	answered, wrote, told := false, false, ""
+	answered, wrote, failing, told := false, false, false, ""
 	defer func() {
 		if err != nil && wrote { // or others would wait for the TTL
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
@@ -166,6 +173,7 @@ func (l *Lock) acquire(ctx context.Context) (err error) {
 	}
 	for {
 		holder, err := try()
+		failing = failing && err != nil
 		switch {
 		case ctx.Err() != nil && told != "" && (err != nil || holder != ""):
 			return lockedError(told, context.Cause(ctx))
@@ -179,8 +187,11 @@ func (l *Lock) acquire(ctx context.Context) (err error) {
 		case err == nil && time.Until(l.Expiry()) > l.options.Grace:
 			return nil
 		case err == nil, errors.Is(err, ErrCondition), errors.Is(err, errLockRemoved):
-		case ctx.Err() != nil || !answered || l.options.NoWait || !transient(err):
+		case ctx.Err() != nil || !answered || l.options.NoWait || !transient(err) || misconfigured(err):
 			return err
+		case !failing && l.options.OnError != nil:
+			failing = true
+			l.options.OnError(err)
 		}
 		select {
 		case <-time.After(lockPoll/2 + mathrand.N(lockPoll)):
@@ -222,7 +233,20 @@ func transient(err error) bool {
 		v := judge(e)
 		return v != final && v != refused && v != denied
 	}
-	return !errors.Is(err, ErrClosed)
+	return !errors.Is(err, ErrClosed) && !errors.Is(err, errReplaced)
+}
+
+// misconfigured reports whether no node serves, and one of them refuses for a reason that outlasts an outage.
+// A waiter gives up then. A holder keeps trying, because another node may return in time.
+func misconfigured(err error) bool {
+	u, ok := errors.AsType[*unreachableError](err)
+	return ok && slices.ContainsFunc(u.errs, func(err error) bool {
+		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+		_, plaintext := errors.AsType[tls.RecordHeaderError](err)
+		op, ok := errors.AsType[*net.OpError](err)
+		alert := ok && op.Op == "remote error" // how crypto/tls reports that the node refused our certificate
+		return untrusted || plaintext || alert || errors.Is(err, ErrOtherCluster)
+	})
 }
 
 // keep renews the lock until its context ends.
@@ -232,7 +256,7 @@ func (l *Lock) keep() {
 	defer context.AfterFunc(l.c.ctx, func() { lose(ErrClosed) })()
 	o := l.options
 	// A timer of its own, so that nothing that a renewal waits for can delay the cancellation.
-	giveUp := time.AfterFunc(time.Until(l.Expiry())-o.Grace, func() { lose(errors.New("the cluster confirmed no renewal in time")) })
+	giveUp := time.AfterFunc(time.Until(l.Expiry())-o.Grace, func() { lose(l.notRenewed()) })
 	defer giveUp.Stop()
 	untilRenewal := func() time.Duration { return time.Until(l.Expiry()) - o.lifetime() + o.interval() }
 	for next := untilRenewal(); ; {
@@ -252,6 +276,17 @@ func (l *Lock) keep() {
 			return
 		}
 	}
+}
+
+// notRenewed returns why the time for renewals has run out.
+func (l *Lock) notRenewed() error {
+	const text = "the cluster confirmed no renewal in time"
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.failure == nil {
+		return errors.New(text)
+	}
+	return fmt.Errorf("%s; last: %w", text, l.failure)
 }
 
 // renew extends the key's TTL and then checks that the key is still this holder's. Unlike a conditional
@@ -282,7 +317,14 @@ func (l *Lock) release(ctx context.Context) error {
 // send retries a request that may safely run more than once, and returns when its last attempt was sent.
 // It leaves a silent node sooner than other calls do.
 func (l *Lock) send(ctx context.Context, op string, args ...string) (v resp.Value, sent time.Time, err error) {
-	v, err = l.c.readWith(ctx, op, func(ctx context.Context) (resp.Value, *link, error) {
+	v, err = l.c.readWith(ctx, op, func(ctx context.Context) (_ resp.Value, _ *link, err error) {
+		defer func() {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			if ctx.Err() == nil {
+				l.failure = err
+			}
+		}()
 		link, err := l.c.connect(ctx)
 		if err != nil {
 			return resp.Value{}, nil, err

@@ -2,6 +2,8 @@ package client_test
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log"
@@ -236,11 +238,15 @@ func TestLockWaitsOutAnOutageButNotAWrongAddress(t *testing.T) {
 			t.Errorf("no node answers: %v", err)
 		}
 		p.frozen.Clear()
-		lock(t, c, client.LockOptions{OnWait: func(string) {
+		var reported []error
+		lock(t, c, client.LockOptions{OnError: func(err error) { reported = append(reported, err) }, OnWait: func(string) {
 			p.frozen.Store("b:1", true)
 			first.Unlock(t.Context())
 			time.AfterFunc(time.Minute, p.frozen.Clear)
 		}})
+		if len(reported) != 1 {
+			t.Errorf("one outage was reported as %v", reported)
+		}
 	})
 }
 
@@ -257,5 +263,58 @@ func TestLockNeedsOnlyTheDocumentedPermissions(t *testing.T) {
 	}
 	if _, err := c.Lock(t.Context(), "other", client.LockOptions{}); err == nil || !strings.Contains(err.Error(), "NOPERM") {
 		t.Errorf("a key without permission: %v", err)
+	}
+}
+
+func TestLockReportsErrorsThatCannotPass(t *testing.T) {
+	failWith := func(err error) func() (net.Conn, error) { return func() (net.Conn, error) { return nil, err } }
+	answer := func(reply string) func() (net.Conn, error) {
+		return func() (net.Conn, error) {
+			near, far := net.Pipe()
+			go func() { // ends when the client closes its end
+				for buf := make([]byte, 1024); ; far.Write([]byte(reply)) {
+					if _, err := far.Read(buf); err != nil {
+						return
+					}
+				}
+			}()
+			return near, nil
+		}
+	}
+	for want, fault := range map[string]func() (net.Conn, error){
+		"another cluster":     answer("$8\r\nrestored\r\n"),
+		"NOAUTH":              answer("-NOAUTH Authentication required.\r\n"),
+		"unknown authority":   failWith(&tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}),
+		"expired certificate": failWith(&net.OpError{Op: "remote error", Err: tls.AlertError(45)}),
+		"not TLS":             failWith(tls.RecordHeaderError{Msg: "not TLS"}),
+	} {
+		withPipes(t, func(t *testing.T, p *pipes, _ *resptest.Memory) {
+			var broken atomic.Bool
+			connect := func() *client.Client {
+				return dial(t, client.Config{Endpoints: []string{"a:1"}, Timeout: 10 * time.Second, BackoffMin: 10 * time.Millisecond,
+					Dial: func(_ context.Context, addr string) (net.Conn, error) {
+						if broken.Load() {
+							return fault()
+						}
+						near, far := net.Pipe()
+						p.accept <- far
+						return freezable{near, p, addr}, nil
+					}})
+			}
+			holder := lock(t, connect(), client.LockOptions{})
+			wait, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+			defer cancel()
+			_, err := connect().Lock(wait, "job", client.LockOptions{OnWait: func(string) {
+				broken.Store(true)
+				p.frozen.Store("a:1", true) // makes both clients reconnect
+			}})
+			if err == nil || wait.Err() != nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: the waiter got %v", want, err)
+			}
+			<-holder.Context().Done()
+			if err := context.Cause(holder.Context()); !errors.Is(err, client.ErrLockLost) || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: the holder got %v", want, err)
+			}
+		})
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftkv/raftkv/client"
-	"github.com/raftkv/raftkv/internal/sys"
 )
 
 // exitCannotRun is the status with which shells report a command that cannot be started.
@@ -32,11 +31,12 @@ func newLock() *cobra.Command {
 		Short: "Run a command while holding a lock, so that one copy runs at a time",
 		Long: "lock waits for the lock at the key NAME, runs COMMAND, renews the lock meanwhile and releases it when COMMAND\n" +
 			"exits. COMMAND gets a fencing token in $RAFTKV_LOCK_TOKEN, which is higher for every later holder.\n\n" +
-			"If renewals fail, COMMAND's process group gets SIGTERM --grace before the lock can expire, and SIGKILL when\n" +
-			"a fifth of that time is left. The group is also killed when COMMAND or lock itself exits. Signals are passed on.\n" +
-			"COMMAND cannot read from a terminal.\n\n" +
+			"If renewals fail, COMMAND and its children get SIGTERM --grace before the lock can expire, and SIGKILL when\n" +
+			"a fifth of that time is left. They are also killed when COMMAND or lock itself exits. Signals are passed on.\n" +
+			"COMMAND can prompt on /dev/tty, but its standard input is never the terminal.\n\n" +
 			"The exit status is COMMAND's, or 128 plus the signal that ended it. It is 6 if the lock stayed taken, 75 if the\n" +
-			"lock was lost, and 127 if COMMAND could not be started. See docs/locks.md.",
+			"lock was lost, and 127 if COMMAND could not be started, or needed the terminal in a background job.\n" +
+			"See docs/locks.md.",
 		Example: "  raftkv lock locks/scheduler -- scheduler --verbose\n  raftkv lock locks/backup --no-wait -- backup.sh",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.ArgsLenAtDash() != 1 || len(args) < 2 {
@@ -56,11 +56,14 @@ func newLock() *cobra.Command {
 			}
 			child := exec.Command(args[1], args[2:]...)
 			child.Stdout, child.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
-			if in := cmd.InOrStdin(); !isTerminal(in) { // a background process group that reads its terminal is stopped
+			if in := cmd.InOrStdin(); !isTerminal(in) { // a command that merely drains its input, as ssh does, must not take the terminal
 				child.Stdin = in
 			}
 			o.OnWait = func(holder string) {
 				fmt.Fprintf(cmd.ErrOrStderr(), "raftkv: waiting for the lock %q, held by %s\n", args[0], holder)
+			}
+			o.OnError = func(err error) {
+				fmt.Fprintf(cmd.ErrOrStderr(), "raftkv: still waiting for the lock %q: %v\n", args[0], err)
 			}
 			return f.stream(cmd, func(ctx context.Context, c *client.Client) error {
 				return runLocked(ctx, c, args[0], o, wait, child, cmd.ErrOrStderr())
@@ -112,9 +115,12 @@ func runLocked(ctx context.Context, c *client.Client, name string, o client.Lock
 	return supervise(child, lock, signals, errOut)
 }
 
-// supervise runs child, and returns when its process group has been killed.
+// stuckGrace is the time between SIGTERM and SIGKILL for a command that cannot have the terminal it needs.
+const stuckGrace = 5 * time.Second
+
+// supervise runs child, and returns when all its processes have been killed.
 func supervise(child *exec.Cmd, lock *client.Lock, signals <-chan os.Signal, errOut io.Writer) error {
-	guard, err := startLockGuard()
+	guard, err := startLockGuard(child)
 	if err != nil {
 		return fmt.Errorf("start the process that guards the command: %w", err)
 	}
@@ -122,34 +128,43 @@ func supervise(child *exec.Cmd, lock *client.Lock, signals <-chan os.Signal, err
 	if err := context.Cause(lock.Context()); err != nil {
 		return exitWith(exitTaken, err)
 	}
-	spawn := newSpawner()
+	job, spawn := newLockJob(), newSpawner()
 	defer spawn.close()
 	if err := spawn.start(child); err != nil {
 		return exitWith(exitCannotRun, err)
 	}
 	guard.watch(child.Process.Pid)
-	toGroup := func(sig syscall.Signal) { _ = sys.SignalGroup(child.Process, sig) } // it may have ended just now
-	exited := make(chan ended, 1)
-	go func() { exited <- howEnded(child.Wait()) }() // ends with the child; awaited below
+	job.started(child.Process)
+	defer job.reclaimTerminal()
+	exited, stopped := make(chan ended, 1), make(chan syscall.Signal)
+	go func() { exited <- job.wait(stopped) }() // ends with the child; awaited below
 
-	var lost error
+	var lost, stuck error
 	var kill <-chan time.Time
 	for losing := lock.Context().Done(); ; {
 		select {
 		case sig := <-signals:
-			passOn(child.Process, sig.(syscall.Signal))
+			job.passOn(sig.(syscall.Signal))
+		case sig := <-stopped:
+			if !job.onStop(sig) && stuck == nil && lost == nil {
+				stuck = errors.New("the command needs the terminal, and lock does not run in the foreground; ended the command")
+				job.signal(syscall.SIGTERM)
+				kill = time.After(stuckGrace)
+			}
 		case <-losing:
 			losing, lost = nil, context.Cause(lock.Context())
-			toGroup(syscall.SIGTERM)
+			job.signal(syscall.SIGTERM)
 			kill = time.After(time.Until(lock.Expiry()) * 4 / 5)
 			go fmt.Fprintln(errOut, "raftkv: lost the lock; stopping the command") // a full pipe must not delay SIGKILL
 		case <-kill:
-			toGroup(syscall.SIGKILL)
+			job.kill()
 		case how := <-exited:
-			toGroup(syscall.SIGKILL) // its background processes must not outlive the lock
+			job.kill() // its background processes must not outlive the lock
 			switch {
 			case lost != nil:
 				return exitWith(exitTaken, lost)
+			case stuck != nil:
+				return exitWith(exitCannotRun, stuck)
 			case how.err != nil:
 				return how.err
 			case how.code < 0:

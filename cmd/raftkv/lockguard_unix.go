@@ -3,6 +3,7 @@
 package main
 
 import (
+	"crypto/rand"
 	"fmt"
 	"io"
 	"os"
@@ -11,28 +12,15 @@ import (
 	"syscall"
 )
 
-// lockSignals are the signals that raftkv lock handles while its command runs.
-var lockSignals = []os.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGTSTP}
-
-// passOn gives a signal to the command of raftkv lock.
-func passOn(child *os.Process, sig syscall.Signal) {
-	switch sig {
-	case syscall.SIGTSTP: // Ctrl-Z would stop the renewals and leave the command running
-	case syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2: // requests to a daemon, which would end its workers
-		_ = child.Signal(sig)
-	default:
-		_ = syscall.Kill(-child.Pid, sig)
-	}
-}
-
-// lockGuard is a second process that kills the command's process group if raftkv lock dies. The kernel
+// lockGuard is a second process that kills the command's processes if raftkv lock dies. The kernel
 // would kill the command at most, and a shell script's children would run on without the lock.
 type lockGuard struct {
 	cmd  *exec.Cmd
 	pipe io.WriteCloser
 }
 
-func startLockGuard() (*lockGuard, error) {
+// startLockGuard starts the guard of child, which has not started yet.
+func startLockGuard(child *exec.Cmd) (*lockGuard, error) {
 	exe, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -42,6 +30,11 @@ func startLockGuard() (*lockGuard, error) {
 	if g.pipe, err = g.cmd.StdinPipe(); err != nil {
 		return nil, err
 	}
+	// Once we are dead, parent ids no longer lead to the command's descendants; an inherited variable does.
+	// Its name is unique, so that a nested lock does not replace it.
+	mark := fmt.Sprintf("_RAFTKV_LOCK_%d=%s", os.Getpid(), rand.Text())
+	child.Env = append(child.Env, mark)
+	fmt.Fprintln(g.pipe, mark)
 	return g, g.cmd.Start()
 }
 
@@ -52,12 +45,15 @@ func (g *lockGuard) stop() {
 	_ = g.cmd.Wait()
 }
 
-// runLockGuard reads the id of a process group, and kills that group at the end of its input.
+// runLockGuard reads a job's mark and process group, and kills the job at the end of its input.
 func runLockGuard() {
 	signal.Ignore(lockSignals...)
-	var group int
-	if _, err := fmt.Scanln(&group); err == nil && group > 1 {
-		_, _ = io.Copy(io.Discard, os.Stdin)
-		_ = syscall.Kill(-group, syscall.SIGKILL)
+	var mark string
+	if _, err := fmt.Scanln(&mark); err != nil {
+		return
 	}
+	job := lockJob{tree: markedProcesses(mark)}
+	_, _ = fmt.Scanln(&job.pid) // missing if raftkv lock died while it started the command
+	_, _ = io.Copy(io.Discard, os.Stdin)
+	job.kill()
 }
