@@ -18,7 +18,6 @@ import (
 
 	"github.com/raftkv/raftkv/internal/backup"
 	"github.com/raftkv/raftkv/raft"
-	"github.com/raftkv/raftkv/statemachine"
 )
 
 const backupSourceHelp = "BACKUP is a backup file, or the directory or s3:// URL in backup.to. The latter stands for its latest recovery point;\n" +
@@ -32,8 +31,11 @@ type backupSource struct {
 	s3      backup.S3Config
 	skip    skipEntries
 
-	// mayStopEarly accepts the state before an entry that cannot be applied, instead of the selected one.
-	mayStopEarly bool
+	// restores is set by restore. That accepts the state before an entry that cannot be applied, instead of
+	// the selected one, and may use all memory, because no node runs.
+	restores bool
+
+	replayedBytes int64 // size of the state that resolve holds in memory; 0 if it streams a file
 }
 
 func (s *backupSource) add(cmd *cobra.Command) {
@@ -150,11 +152,10 @@ func (s *backupSource) resolve(ctx context.Context, cmd *cobra.Command, arg stri
 			return nil, err
 		}
 	}
-	p, err := s.rebuild(ctx, store, name, cmd.ErrOrStderr())
-	if err != nil {
+	if open, err = s.selectPoint(ctx, store, name, cmd.ErrOrStderr()); err != nil {
 		return nil, unsound(arg, err)
 	}
-	return func() (io.ReadCloser, error) { return p.Open(), nil }, nil
+	return open, nil
 }
 
 // open is resolve for one reading.
@@ -166,7 +167,8 @@ func (s *backupSource) open(cmd *cobra.Command, arg string) (io.ReadCloser, erro
 	return open()
 }
 
-func (s *backupSource) rebuild(ctx context.Context, store backup.Store, name string, stderr io.Writer) (*backup.Point, error) {
+// selectPoint is resolve for a recovery point in a store.
+func (s *backupSource) selectPoint(ctx context.Context, store backup.Store, name string, stderr io.Writer) (func() (io.ReadCloser, error), error) {
 	all, err := s.histories(ctx, store, name)
 	if err != nil {
 		return nil, err
@@ -185,27 +187,33 @@ func (s *backupSource) rebuild(ctx context.Context, store backup.Store, name str
 			return nil, withCoverage(err, h)
 		}
 	}
-	m := newMeter(stderr)
-	r := backup.Recovery{Skip: s.skip}
-	p, err := h.Rebuild(ctx, target, &r, m.show)
-	m.clear()
+	base, err := h.Base(target)
 	if err != nil {
 		return nil, withCoverage(err, h)
 	}
-	if e := r.Stopped; e != nil && !s.mayStopEarly {
+	r := backup.Recovery{Skip: s.skip}
+	var p recoveryPoint
+	if base.Index == target {
+		p, err = streamedPoint(ctx, h, base)
+	} else {
+		p, err = s.replayedPoint(ctx, h, base, target, &r, newMeter(stderr))
+	}
+	if err != nil {
+		return nil, withCoverage(err, h)
+	}
+	if e := r.Stopped; e != nil && !s.restores {
 		return nil, exitWith(exitDamaged, fmt.Errorf("%w; use another binary, stop before it with --to-index %d, or leave it out with --skip-entry %d",
 			e, e.Index-1, e.Index))
 	}
 	printLeftOut(stderr, &r, target)
-	target = p.Machine.Applied().Index
-	fmt.Fprintf(stderr, "recovery point: index %d at %s, from %s\n", target, p.Taken.Format(backup.TimeFormat), p.Base.Name)
+	fmt.Fprintf(stderr, "recovery point: index %d at %s, from %s\n", p.index, p.taken.Format(backup.TimeFormat), p.base.Name)
 	if !s.hasTarget() && r.Stopped == nil {
 		fmt.Fprintln(stderr, "this is the latest point; --to-time or --to-index selects an earlier one")
 	}
-	if databases, err := ask(p.Machine, statemachine.Command{Op: statemachine.OpDatabases}); err == nil && len(databases.Array) == 0 {
+	if p.empty {
 		fmt.Fprintln(stderr, "warning: there are no keys at this point; to undo a flush, choose the index before it")
 	}
-	return p, nil
+	return p.open, nil
 }
 
 // withCoverage adds the first and last recovery point to the error for a target outside them.

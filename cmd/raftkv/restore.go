@@ -25,7 +25,7 @@ import (
 func newRestore() *cobra.Command {
 	var dir string
 	var floor minIndex
-	source := backupSource{mayStopEarly: true}
+	source := backupSource{restores: true}
 	c := &cobra.Command{
 		Use:   "restore BACKUP --dir DIR",
 		Short: "Create a new cluster from a backup",

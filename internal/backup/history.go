@@ -156,6 +156,12 @@ func (h *History) plan(target raft.Index) (base Info, segments []SegmentInfo, er
 	return base, segments, nil
 }
 
+// Base returns the backup from which Rebuild would start. If its index is target, it needs no replay.
+func (h *History) Base(target raft.Index) (Info, error) {
+	base, _, err := h.plan(target)
+	return base, err
+}
+
 // Rebuild returns the state at target. It replays the archive on top of a backup, and compares the state hash at
 // the end of each segment. progress reports bytes of the backup, then segments.
 // If an entry cannot be applied, r decides whether the state ends before it, and records what was left out.
@@ -177,9 +183,9 @@ func (h *History) rebuild(ctx context.Context, target raft.Index, r *Recovery, p
 	if err != nil {
 		return nil, err
 	}
-	p, err := loadPoint(ctx, h.Store, base, progress)
+	p, err := h.loadPoint(ctx, base, progress)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", base.Name, err)
+		return nil, err
 	}
 	var prev *Segment // the one that reaches furthest so far
 	for i, info := range segments {

@@ -19,22 +19,41 @@ type Point struct {
 	members raft.Configuration // as of Base; a restore replaces them
 }
 
-func loadPoint(ctx context.Context, s Store, base Info, progress func(done, all int64)) (*Point, error) {
-	f, err := s.Open(ctx, base.Name)
+// Read opens one of the backups, checks that it is the one that its name claims, and calls read. Errors name the file.
+func (h *History) Read(ctx context.Context, base Info, read func(*Reader) error) (err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%s: %w", base.Name, err)
+		}
+	}()
+	f, err := h.Store.Open(ctx, base.Name)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
-	b, err := Open(f)
+	b, err := Open(readFunc(func(p []byte) (int, error) {
+		if err := ctx.Err(); err != nil {
+			return 0, err
+		}
+		return f.Read(p)
+	}))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer b.Close()
 	if b.Meta.Last.Index != base.Index {
-		return nil, fmt.Errorf("%w: it contains the state at index %d", ErrDamaged, b.Meta.Last.Index)
+		return fmt.Errorf("%w: it contains the state at index %d", ErrDamaged, b.Meta.Last.Index)
 	}
-	m, err := b.State(func() { progress(int64(b.Done()), int64(b.Bytes)) })
-	return &Point{About: b.About, Machine: m, Base: base, members: b.Meta.Config}, err
+	return read(b)
+}
+
+func (h *History) loadPoint(ctx context.Context, base Info, progress func(done, all int64)) (p *Point, err error) {
+	err = h.Read(ctx, base, func(b *Reader) error {
+		m, err := b.State(func() { progress(int64(b.Done()), int64(b.Bytes)) })
+		p = &Point{About: b.About, Machine: m, Base: base, members: b.Meta.Config}
+		return err
+	})
+	return p, err
 }
 
 // Open returns the point encoded as a backup file. Close the reader before the next use of p.
