@@ -1,12 +1,14 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/viper"
 )
@@ -38,12 +40,34 @@ type Loaded struct {
 // over the one before. The error is Faults, with every fault of all of them, or one of
 // the operating system about the file. An empty variable counts as not set.
 func Load(o Options) (*Loaded, error) {
+	var text []byte
+	if o.File != "" {
+		var err error
+		if text, err = readFile(o.File); err != nil {
+			return nil, fmt.Errorf("read the configuration: %w", err)
+		}
+	}
+	loaded, err := loadText(o, text)
+	if err == nil || len(text) > maxFile || !utf8.Valid(text) {
+		return loaded, err
+	}
+	if spaces := oddSpaces(o.File, text); len(spaces) > 0 {
+		// They are to blame if the faults change without them. Report those that would remain, too.
+		if _, plain := loadText(o, withPlainSpaces(text)); plain == nil || plain.Error() != err.Error() {
+			rest, _ := errors.AsType[Faults](plain)
+			return nil, append(spaces, rest...).err()
+		}
+	}
+	return nil, err
+}
+
+// loadText is Load with the content of the file.
+func loadText(o Options, text []byte) (*Loaded, error) {
 	l := loader{v: newViper(), origin: map[string]origin{}, bad: map[string]bool{}}
 	base := Default()
 	if o.File == "" {
 		base = Example()
-	}
-	if err := l.file(o.File); err != nil {
+	} else if err := l.take(parseFile(o.File, text)); err != nil {
 		return nil, err
 	}
 	l.environment()
@@ -91,17 +115,6 @@ func (l *loader) fault(f Fault) {
 	if list, _, ok := strings.Cut(f.Key, "["); ok {
 		l.bad[list] = true
 	}
-}
-
-func (l *loader) file(path string) error {
-	if path == "" {
-		return nil
-	}
-	b, err := readFile(path)
-	if err != nil {
-		return fmt.Errorf("read the configuration: %w", err)
-	}
-	return l.take(parseFile(path, b))
 }
 
 // take adds what a file gave.
