@@ -5,6 +5,7 @@ package e2e
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -34,37 +35,48 @@ var everyOption = []string{
 // object has the fields of Kubernetes objects that these tests read.
 type object struct {
 	Kind     string
-	Metadata struct{ Name string }
-	Data     map[string]string
-	Spec     struct {
+	Metadata struct {
+		Name   string
+		Labels map[string]string
+	}
+	Data map[string]string
+	Spec struct {
 		ServiceName string `yaml:"serviceName"`
 		Replicas    int
-		Template    struct{ Spec podSpec }
-		Groups      []any
+		Selector    map[string]any
+		Template    struct {
+			Metadata struct{ Labels map[string]string }
+			Spec     podSpec
+		}
+		Groups     []any
+		Containers []container
+		Init       []container `yaml:"initContainers"`
 	}
 }
 
-type podSpec struct {
-	Containers []struct {
-		Args []string
-		Env  []struct {
-			Name, Value string
-			ValueFrom   struct {
-				FieldRef struct {
-					FieldPath string `yaml:"fieldPath"`
-				} `yaml:"fieldRef"`
-				SecretKeyRef struct{ Name, Key string } `yaml:"secretKeyRef"`
-			} `yaml:"valueFrom"`
-		}
-		Resources    struct{ Requests, Limits map[string]string }
-		Readiness    probe `yaml:"readinessProbe"`
-		Liveness     probe `yaml:"livenessProbe"`
-		VolumeMounts []struct {
-			Name string
-			Path string `yaml:"mountPath"`
-		} `yaml:"volumeMounts"`
+type container struct {
+	Args []string
+	Env  []struct {
+		Name, Value string
+		ValueFrom   struct {
+			FieldRef struct {
+				FieldPath string `yaml:"fieldPath"`
+			} `yaml:"fieldRef"`
+			SecretKeyRef struct{ Name, Key string } `yaml:"secretKeyRef"`
+		} `yaml:"valueFrom"`
 	}
-	Volumes []struct {
+	Resources    struct{ Requests, Limits map[string]string }
+	Readiness    probe `yaml:"readinessProbe"`
+	Liveness     probe `yaml:"livenessProbe"`
+	VolumeMounts []struct {
+		Name string
+		Path string `yaml:"mountPath"`
+	} `yaml:"volumeMounts"`
+}
+
+type podSpec struct {
+	Containers []container
+	Volumes    []struct {
 		Name      string
 		ConfigMap struct{ Name string } `yaml:"configMap"`
 		Secret    struct {
@@ -95,7 +107,11 @@ func parseManifest(t *testing.T, text string) manifest {
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		m[o.Kind+"/"+o.Metadata.Name] = o
+		key := o.Kind + "/" + o.Metadata.Name
+		if _, ok := m[key]; ok {
+			t.Errorf("%s is rendered twice", key)
+		}
+		m[key] = o
 	}
 }
 
@@ -130,7 +146,7 @@ func TestChartRenders(t *testing.T) {
 	parallel(t)
 	for _, tc := range []struct {
 		args    []string
-		objects string // besides ConfigMap, Services and StatefulSet
+		objects string // besides ConfigMap, test Pod, Services and StatefulSet
 		config  []string
 	}{
 		{nil, "PodDisruptionBudget Secret Secret", []string{"auto_join: true", "standalone: true", "on_client_port: false", "password_file:"}},
@@ -145,7 +161,7 @@ func TestChartRenders(t *testing.T) {
 		for _, o := range m {
 			kinds = append(kinds, o.Kind)
 		}
-		want := strings.Fields("ConfigMap Service Service StatefulSet " + tc.objects)
+		want := strings.Fields("ConfigMap Pod Service Service StatefulSet " + tc.objects)
 		if slices.Sort(kinds); !slices.Equal(kinds, slices.Sorted(slices.Values(want))) {
 			t.Errorf("%v: objects %v, want %v", tc.args, kinds, want)
 		}
@@ -168,22 +184,112 @@ func TestChartRenders(t *testing.T) {
 func TestChartRefusesBadValues(t *testing.T) {
 	parallel(t)
 	for set, want := range map[string]string{
-		"replica=3":                            "replica",
-		"replicas=0":                           "replicas",
-		"memory=2G":                            "memory",
-		"memory=64Mi":                          "at least 128Mi",
-		"spread.zones=yes":                     "zones",
-		"peerTLS.enabled=false":                "auth.enabled needs peerTLS.enabled",
-		"backup.every=1h":                      "exactly one of",
-		"backup.existingClaim=c":               "set backup.every",
-		"backup.every=1h,backup.s3.url=s3://b": "needs backup.s3.existingSecret",
-		"metrics.rules.enabled=true":           "needs metrics.serviceMonitor.enabled",
-		"config.cluster.join=true":             "config.cluster is set by the chart",
-		"removedMembers={kv-raftkv-2}":         "which replicas=3 includes",
+		"replica=3":                                  "replica",
+		"replicas=0":                                 "replicas",
+		"memory=2G":                                  "memory",
+		"memory=64Mi":                                "at least 128Mi",
+		"spread.zones=yes":                           "zones",
+		"peerTLS.enabled=false":                      "auth.enabled needs peerTLS.enabled",
+		"backup.every=1h":                            "exactly one of",
+		"backup.existingClaim=c":                     "set backup.every",
+		"backup.every=1h,backup.s3.url=s3://b":       "needs backup.s3.existingSecret",
+		"metrics.rules.enabled=true":                 "needs metrics.serviceMonitor.enabled",
+		"config.cluster.join=true":                   "config.cluster is set by the chart",
+		"config.memory.maxmemory-policy=allkeys-lru": "maxmemory-policy",
+		"config.memory.maxmemory_policy=lru":         "maxmemory_policy",
+		"config.memory.maxmemory=1GB":                "maxmemory",
+		"config.limits.request_timeout=5":            "request_timeout",
+		"config.tls.client.certificate=x":            "certificate",
+		"config.memroy.budget=1GiB":                  "memroy",
+		"removedMembers={kv-raftkv-2}":               "which replicas=3 includes",
 	} {
 		if _, err := kubeTool(t, os.DevNull, "helm", "template", "kv", chartDir, "--set="+set); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v; want an error with %q", set, err, want)
 		}
+	}
+}
+
+// The schema must not refuse what a node accepts: here, every key as config print writes it.
+func TestChartAcceptsEveryKey(t *testing.T) {
+	parallel(t)
+	var config map[string]any
+	printed, err := exec.CommandContext(t.Context(), binary, "config", "print", "--config", "../deploy/raftkv.yaml").Output()
+	if err := errors.Join(err, yaml.Unmarshal(printed, &config)); err != nil || len(config) < 10 {
+		t.Fatalf("%d sections: %v", len(config), err)
+	}
+	delete(config, "node")
+	delete(config, "cluster")
+	values, _ := yaml.Marshal(map[string]any{"config": config})
+	file := filepath.Join(t.TempDir(), "values.yaml")
+	if err := os.WriteFile(file, values, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	renderChart(t, "-f", file, "--set=config.log.level=WARN,config.backup.every=0,config.memory.maxmemory=1.5Gi")
+}
+
+// parentChart writes a chart that depends on raftkv, and returns its directory.
+func parentChart(t *testing.T, dir, dependencies string) string {
+	t.Helper()
+	chart := fmt.Sprintf("{apiVersion: v2, name: %s, version: 1.0.0, dependencies: [%s]}", filepath.Base(dir), dependencies)
+	if err := errors.Join(os.CopyFS(dir+"/charts/raftkv", os.DirFS(chartDir)), os.WriteFile(dir+"/Chart.yaml", []byte(chart), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func TestChartWorksAsADependency(t *testing.T) {
+	parallel(t)
+	const dependency = `{name: raftkv, version: "*", `
+	app := parentChart(t, t.TempDir()+"/app", dependency+`alias: cache, condition: cache.enabled}, `+dependency+`alias: Job_Queue}, `+
+		dependency+`alias: spare, condition: spare.enabled}, `+dependency+`tags: [kv]}, {name: api, version: "*"}`)
+	parentChart(t, app+"/charts/api", dependency+"}")
+	for release, names := range map[string]string{
+		"shop":                  "cache=shop-cache Job_Queue=shop-job-queue raftkv=shop-raftkv api.raftkv=shop-api-raftkv",
+		"my-raftkv":             "raftkv=my-raftkv cache=my-raftkv-cache",
+		strings.Repeat("x", 53): "",
+		"named":                 "cache=one Job_Queue=two",
+	} {
+		args := []string{"helm", "template", release, app, "--set=cache.enabled=true,spare.enabled=false,global.team=a"}
+		if release == "named" {
+			args = append(args, "--set=cache.fullnameOverride=one,Job_Queue.fullnameOverride=two")
+		}
+		out, err := kubeTool(t, os.DevNull, args...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m, sets := parseManifest(t, out), 0
+		for _, name := range strings.Fields(names) {
+			if chart, name, _ := strings.Cut(name, "="); m["StatefulSet/"+name].Kind == "" {
+				t.Errorf("release %s: %s has no StatefulSet %s", release, chart, name)
+			}
+		}
+		for key, o := range m {
+			if o.Kind != "StatefulSet" {
+				continue
+			}
+			sets++
+			for other, pods := range m {
+				labels := pods.Spec.Template.Metadata.Labels
+				if pods.Kind == "Pod" {
+					labels = pods.Metadata.Labels
+				}
+				selected := true
+				for label, value := range m["Service/"+o.Metadata.Name].Spec.Selector {
+					selected = selected && labels[label] == value
+				}
+				if selected != (other == key) {
+					t.Errorf("Service %s selects the pods of %s: %v", o.Metadata.Name, other, selected)
+				}
+			}
+		}
+		if sets != 4 {
+			t.Errorf("release %s: %d StatefulSets, want 4", release, sets)
+		}
+	}
+	// An upgrade cannot change the selector of a plain installation.
+	selector := renderChart(t, "--set=fullnameOverride=own")["StatefulSet/own"].Spec.Selector
+	if got := fmt.Sprint(selector); got != "map[matchLabels:map[app.kubernetes.io/instance:kv app.kubernetes.io/name:raftkv]]" {
+		t.Errorf("selector %s", got)
 	}
 }
 

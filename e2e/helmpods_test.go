@@ -116,10 +116,28 @@ func (p *pods) apply(m manifest) {
 
 // command returns raftkv with these arguments inside pod i.
 func (p *pods) command(i int, args ...string) *exec.Cmd {
+	return p.commandIn(i, p.set().Spec.Template.Spec.Containers[0], args...)
+}
+
+// helmTest runs the containers of helm test, in the place of pod 0, and returns the output of the last.
+func (p *pods) helmTest() string {
+	p.t.Helper()
+	var out []byte
+	spec := p.objects["Pod/"+p.name+"-test"].Spec
+	for _, c := range append(spec.Init, spec.Containers...) {
+		var err error
+		if out, err = p.commandIn(0, c, c.Args...).CombinedOutput(); err != nil {
+			p.t.Fatalf("helm test: %v: %v\n%s", c.Args, err, out)
+		}
+	}
+	return string(out)
+}
+
+// commandIn is command with the environment and the mounts of another container.
+func (p *pods) commandIn(i int, container container, args ...string) *exec.Cmd {
 	spec, root := p.set().Spec.Template.Spec, filepath.Join(p.dir, p.pod(i))
-	container := spec.Containers[0]
 	if _, err := os.Stat(root); err != nil {
-		hosts := ""
+		hosts := p.addrs[0] + " " + p.name + ".shop.svc\n"
 		for k, addr := range p.addrs {
 			hosts += fmt.Sprintf("%s %[2]s %[2]s.shop.svc %[2]s.shop.svc.cluster.local\n", addr, p.pod(k)+"."+p.set().Spec.ServiceName)
 		}
@@ -248,6 +266,9 @@ func TestChartPodsHealAndGrow(t *testing.T) {
 	installed := renderChart(t, backups)
 	p := newPods(t, "kv-raftkv", installed)
 	p.reconcile()
+	if out := p.helmTest(); strings.Count(out, "follower") != 2 {
+		t.Errorf("helm test prints:\n%s", out)
+	}
 	p.exec(0, "", "put", "k", "survives")
 	p.exec(0, "newest backup", "top", "-n", "1")
 	p.exec(1, "", "load", "/backups", "--dry-run")
@@ -301,7 +322,7 @@ func TestChartPodsUseExistingSecrets(t *testing.T) {
 	parallel(t)
 	m := renderChart(t, "--set=replicas=1,auth.existingSecret=own,auth.key=word,peerTLS.existingSecret=own,clientTLS.existingSecret=own")
 	ca := testcert.New(t, "ca")
-	files := ca.Issue(t, t.TempDir(), "node", 1, "*.kv-raftkv-nodes.shop.svc.cluster.local")
+	files := ca.Issue(t, t.TempDir(), "node", 1, "kv-raftkv.shop.svc", "*.kv-raftkv-nodes.shop.svc.cluster.local")
 	data := map[string]string{"word": base64.StdEncoding.EncodeToString([]byte("open sesame"))}
 	for key, name := range map[string]string{"tls.crt": files.Cert, "tls.key": files.Key, "ca.crt": ca.File} {
 		b, err := os.ReadFile(name)
@@ -314,7 +335,9 @@ func TestChartPodsUseExistingSecrets(t *testing.T) {
 	p := newPods(t, "kv-raftkv", m)
 	p.reconcile()
 	p.exec(0, "", "put", "k", "v")
-	p.exec(0, "leader", "status")
+	if out := p.helmTest(); !strings.Contains(out, "leader") {
+		t.Errorf("helm test prints:\n%s", out)
+	}
 	p.exec(0, "", "backup", "/tmp/copy") // over HTTPS, into the temporary directory
 }
 

@@ -159,6 +159,7 @@ spec:
 		rendered := k.run(append([]string{"helm", "template", release, chartDir}, args...)...)
 		k.run("kubectl", "apply", "--validate=strict", "-f", k.file(rendered))
 		k.await("pod/"+release+"-raftkv-2", "get", "pod", release+"-raftkv-2", "-o", "name")
+		k.await("pod/"+release+"-raftkv-test", "get", "pod", release+"-raftkv-test", "-o", "name")
 		step("the chart with " + release + " options is valid, and its pods are admitted as restricted")
 	}
 

@@ -1,6 +1,6 @@
 # See docs/kubernetes.md. Unknown keys are errors.
 
-# Prefix of all object names. Default: the release name, followed by -raftkv unless it contains that.
+# Prefix of all object names. Default: the release name, followed by -raftkv unless it contains that, or by the alias.
 fullnameOverride: ""
 clusterDomain: cluster.local
 

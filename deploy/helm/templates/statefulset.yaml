@@ -5,6 +5,7 @@ metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "raftkv.labels" . | nindent 4 }}
+  annotations: {raftkv/chart-path: {{ include "raftkv.path" . | quote }}} # see raftkv.app
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ int .Values.replicas }}
@@ -22,22 +23,7 @@ spec:
       terminationGracePeriodSeconds: 30 # above service.stop_timeout
       enableServiceLinks: false # their variables look like settings
       automountServiceAccountToken: false
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "raftkv.podSettings" . | nindent 6 }}
       {{- if ne .Values.spread.zones "none" }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
@@ -58,7 +44,7 @@ spec:
       {{- end }}
       containers:
         - name: raftkv
-          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+          image: {{ include "raftkv.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [serve, --config, /etc/raftkv/raftkv.yaml]
           env:
@@ -69,12 +55,7 @@ spec:
             {{- end }}
             # The rest is for kubectl exec POD -- raftkv COMMAND.
             - {name: RAFTKV_ENDPOINTS, value: "$(RAFTKV_NODE_NAME).{{ include "raftkv.domain" . }}:6479"}
-            {{- if .Values.auth.enabled }}
-            - {name: RAFTKV_PASSWORD, valueFrom: {secretKeyRef: {name: {{ include "raftkv.authSecret" . | quote }}, key: {{ quote .Values.auth.key }}}}}
-            {{- end }}
-            {{- if .Values.clientTLS.existingSecret }}
-            - {name: RAFTKV_CACERT, value: /run/raftkv/client/ca.crt}
-            {{- end }}
+            {{- include "raftkv.clientEnv" . | trim | nindent 12 }}
           ports:
             - {name: redis, containerPort: 6479}
             - {name: peer, containerPort: 6480}
