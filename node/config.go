@@ -91,6 +91,10 @@ type Config struct {
 	// whose reply is lost has an unknown outcome.
 	Tags Tagger
 
+	// CancelWaits makes the command that ends the blocked commands of a node. The leader proposes it when a node that
+	// has forwarded writes does not answer for an election timeout. Nil: never.
+	CancelWaits func(raft.NodeID) []byte
+
 	// Scripts runs scripts over the state. Nil: there are none.
 	Scripts Scripter
 

@@ -58,6 +58,7 @@ func (r *Replica) openGate() {
 	}
 	waited := r.gate.open()
 	r.clocks.proposeOffset() // first, so that no write sees the wrong time
+	r.cancelSilentWaits()
 	for _, f := range waited.forwards {
 		r.proposeForward(f)
 	}

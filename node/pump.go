@@ -198,6 +198,7 @@ func (r *Replica) propose(c *Conn, o *op, want mode) bool {
 	if !r.brake.lets(&r.brake.own, len(o.req.Data)) {
 		return r.awaitRoom(c, o)
 	}
+	r.cancelSilentWaits()
 	id, err := r.core.Propose(o.req.Data, r.clocks.now())
 	switch {
 	case err == nil:

@@ -64,6 +64,8 @@ type Replica struct {
 	fwd   forwards // of this node, at a leader
 	serve serving  // of other nodes, here
 
+	silence silence
+
 	timeEntry timeEntry
 	drained   func()
 	bootAt    raft.Index // commit at start, or what a fetched state must reach: below it the state is older than what was shown before
@@ -156,6 +158,7 @@ func (r *Replica) Handle(ev Event) {
 	case inTransit:
 		r.core.InTransit(ev.peer)
 		r.members.noteHeard(ev.peer)
+		r.noteAlive(ev.peer)
 	case Heard:
 		r.onHeard(ev)
 	case Saved:
@@ -310,6 +313,7 @@ func (r *Replica) onSoft(s raft.Soft) {
 	if s.Role == raft.Leader && (was.Role != raft.Leader || was.Term != s.Term) {
 		r.clocks.onElected()
 		r.timeEntry.elected()
+		r.silence = silence{}
 		r.verifier.onElected()
 		r.level.proposed, r.level.known = 0, r.core.Last().Index
 	}
@@ -339,6 +343,9 @@ func (r *Replica) onReceived(ms []raft.Message) {
 		r.core.Receive(ms[i])
 		r.noteLeaderCommit(&ms[i])
 		r.members.noteHeard(ms[i].From)
+		if ms[i].Kind == raft.MsgAppendReply {
+			r.noteAlive(ms[i].From)
+		}
 	}
 	r.metrics.Received.Add(uint64(len(ms)))
 }
@@ -378,6 +385,7 @@ func (r *Replica) onTick(ev Tick) {
 	if r.leads() {
 		used, bound := r.snapshots.logUsage()
 		r.brake.renew(used, bound, max(r.snapshots.untrimmableTicks(), r.cfg.RequestTicks))
+		r.findSilentNodes()
 		r.proposeTime()
 	}
 	// Who waited comes before who came in this turn: room may be scarce.

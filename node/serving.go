@@ -207,6 +207,7 @@ func (r *Replica) proposeForward(f *served) {
 		}
 		var id raft.EntryID
 		if err == nil {
+			r.cancelSilentWaits()
 			id, err = r.core.Propose(data, r.clocks.now())
 		}
 		if errors.Is(err, raft.ErrNoSpace) {
@@ -219,6 +220,7 @@ func (r *Replica) proposeForward(f *served) {
 		f.next++
 		o.req = Request{}
 		r.tickets.add(id, o)
+		r.noteServed(f.from)
 		r.batcher.onProposed(len(data))
 		r.metrics.Served.Add(1)
 	}

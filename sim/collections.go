@@ -27,7 +27,7 @@ func (c *client) collection(o *op) statemachine.Command {
 	}
 	var cmd statemachine.Command
 	switch n := w.rand.IntN(20); {
-	case n < 6:
+	case n < 6 || w.plan.workers:
 		return c.queue(o)
 	case n == 6:
 		cmd = w.anyPile(kind, o.key)
@@ -253,7 +253,7 @@ func (c *client) queue(o *op) statemachine.Command {
 		return c.fallAsleep(o, kind)
 	}
 	switch n := w.rand.IntN(8); {
-	case n < 5:
+	case n < 5 && (n < 3 || !w.plan.workers):
 		o.element = w.token()
 		o.value = o.element
 		if kind == "pri" {

@@ -56,6 +56,8 @@ type host struct {
 	space   node.Space
 	tagging bool // it tags the writes that it forwards
 
+	stopping int // the run that was asked to shut down
+
 	turning bool // inside a turn: nothing may be put in
 	turnDue bool
 	paused  bool
@@ -250,6 +252,7 @@ func (h *host) stop(then func()) bool {
 		return false
 	}
 	run := h.run
+	h.stopping = run
 	leave := func() {
 		if h.run != run || !h.up {
 			return

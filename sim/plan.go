@@ -47,6 +47,7 @@ type plan struct {
 	exotic         int           // percent of requests that are more than GET, SET and APPEND
 	scripts        int           // percent of requests that are scripts; 0: there are none
 	collections    int           // percent of the others that are about collections; 0: none
+	workers        bool          // all those are about queues, which are mostly empty
 	flush          int           // per mille of those on mixed keys that remove all keys
 	crowd          int           // clients that rush now and then; 0: none
 	crowdRound     time.Duration // within which they come again
@@ -238,7 +239,7 @@ func (h *host) nodeConfig() node.Config {
 	if p.scripts > 0 {
 		c.Scripts = scripter{h}
 	}
-	c.Tags = statemachine.Tags{}
+	c.Tags, c.CancelWaits = statemachine.Tags{}, w.cancelWaits
 	if p.failover {
 		c.SnapshotBytes = 0
 	}

@@ -53,6 +53,7 @@ func newRules(w *world) *rules {
 		committedStays, promisesOnDisk, promisesBeforeDisk, acknowledgedIsDurable, ownTermByCounting, oneChangeAtATime,
 		readsNeverGoBack, sessionsOnce, logCoversAll, equalStates, refusedStaysRefused, timeNeverGoesBack, orderOfConnections, noDisruption,
 		everyChange, scriptsSeeAll, expiredStaysExpired, eachElementOnce, backupsHoldAll, ttlsLastInTrueTime, failoverIsInvisible,
+		silentNodesTakeNothing,
 	} {
 		r.all = append(r.all, make(w))
 	}

@@ -118,6 +118,24 @@ func TestFailoverIsInvisible(t *testing.T) {
 	t.Logf("%d terms, %d writes, %d reads", sum.Terms, sum.Writes, sum.Reads)
 }
 
+// None of these faults closes a connection at once.
+func TestSilentNodesTakeNoElements(t *testing.T) {
+	cancelled := uint64(0)
+	for seed := *fromFlag; seed < *fromFlag+max(*seedsFlag, 12); seed++ {
+		w := newWorld(Options{Seed: seed, Faults: []string{"pause", "power", "cut-one", "cut-one-way"}})
+		w.plan.collections, w.plan.workers, w.plan.scripts = 75, true, 0
+		r := w.play()
+		if r.Err != nil {
+			t.Fatalf("seed %d: %v", seed, r.Err)
+		}
+		cancelled += uint64(r.Count.Seen["silent-wait"])
+	}
+	if cancelled == 0 {
+		t.Error("no client was blocked at a paused node")
+	}
+	t.Logf("%d cancellations were applied", cancelled)
+}
+
 // A fault that was under way at the healing, and cuts a way off later, would be a cluster that
 // never comes to rest though its code is right.
 func TestNothingIsCutOffOnceHealed(t *testing.T) {

@@ -159,13 +159,13 @@ func (w *Waits) jumped(to raft.Index, waits func(id string) bool) {
 	}
 }
 
-// Lost is told when the connection with another node has ended. The leader then lets nobody wait there: what
-// came for them would be lost with that node. If it lives, its clients wait anew.
+// Lost makes a leader cancel the waits of a node whose connection has ended, sooner than node.Config.CancelWaits would.
+// Elements popped for them would be lost with that node. If it is alive, it registers its clients again.
 func (w *Waits) Lost(b Backend, peer raft.NodeID) {
 	// Ends with the reply, which nobody needs. The caller must not wait.
 	go func() {
 		if b.Status().Role == "leader" {
-			submitAlone(b, statemachine.AppendCommand(nil, statemachine.Command{Op: statemachine.OpUnwait, Args: [][]byte{statemachine.WaitID(peer)}}))
+			submitAlone(b, statemachine.CancelWaitsCommand(peer))
 		}
 	}()
 }

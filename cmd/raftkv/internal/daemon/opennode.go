@@ -216,6 +216,7 @@ func (d *daemon) nodeConfig(boot uint64) node.Config {
 	// The servers bound each connection by not reading from it. A second bound here would refuse parts of a pipeline.
 	nc.MaxWaiting, nc.MaxWaitingBytes = math.MaxInt, math.MaxInt
 	nc.Tags = statemachine.Tags{}
+	nc.CancelWaits = statemachine.CancelWaitsCommand
 	nc.Committed = d.onCommitted
 	nc.Frees, nc.Check = statemachine.Frees, statemachine.Check
 	nc.Needs, nc.PeerLevel = statemachine.Needs, d.transport.PeerLevel
