@@ -45,9 +45,12 @@ func TestEvictedKeysAreCopiedAgain(t *testing.T) {
 	used := node.used()
 	redis.must("SET", "victim", strings.Repeat("x", 4<<20), "EX", "80000")
 	awaitReplay(node, redis)
+	m.pause()
 	node.must("CONFIG", "SET", "maxmemory", fmt.Sprint(used+2<<20), "maxmemory-policy", "volatile-ttl")
 	testenv.Eventually(t, "eviction", func() bool { return node.must("EXISTS", "victim").Int == 0 })
 	node.must("CONFIG", "SET", "maxmemory", "0", "maxmemory-policy", "noeviction")
+	m.Process.Signal(syscall.SIGCONT)
+	testenv.Eventually(t, "a new copy before the switch", func() bool { return node.must("EXISTS", "victim").Int == 1 })
 	m.finish()
 	requireEqual(t, redis)
 }

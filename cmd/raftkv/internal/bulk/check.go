@@ -85,8 +85,11 @@ type Options struct {
 	Flushed         bool // all keys and functions are deleted first
 	Missing         bool // as Writer.Missing
 	InPlace         bool // as Writer.InPlace
+	Bounded         bool // as Writer.Bounded
 	MayEvict        bool // a cluster with an eviction policy needs no free memory
 	SkipUnsupported bool // keys whose values the cluster cannot hold are left out
+	// Deleted, if set, returns the MEMORY USAGE of keys that are deleted first. They include all that the data replaces.
+	Deleted func() (int64, error)
 }
 
 // Plan is the result of Check: a Report, and the keys that are not to be written.

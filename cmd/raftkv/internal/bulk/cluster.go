@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"time"
@@ -14,6 +15,9 @@ import (
 
 const (
 	stallTimeout = 8 * time.Second // above a node's default request timeout
+	// A request that has waited for probeAfter is sent elsewhere if its node leaves a PING unanswered for probeTimeout.
+	probeAfter   = time.Second
+	probeTimeout = 2 * time.Second
 	retryPause   = 50 * time.Millisecond
 )
 
@@ -22,7 +26,7 @@ type Cluster struct {
 	ctx  context.Context
 	cfg  client.Config
 	conn *Conn
-	next int    // endpoint to dial
+	next int    // endpoint to dial; conn is to the one before
 	id   string // of the cluster that answered first
 
 	connections int // made so far
@@ -98,6 +102,16 @@ func (c *Cluster) attempt(p *Pipeline) ([]resp.Value, error) {
 			return nil, err
 		}
 	}
+	if n := len(c.cfg.Endpoints); n > 1 {
+		ctx, cancel := context.WithCancel(c.ctx)
+		defer cancel()
+		conn, node := c.conn, Server{Addr: c.cfg.Endpoints[(c.next-1)%n], TLS: c.cfg.TLS, Timeout: probeTimeout}
+		defer time.AfterFunc(probeAfter, func() {
+			if node.hangs(ctx) {
+				conn.Close()
+			}
+		}).Stop()
+	}
 	replies, err := c.conn.Run(p)
 	for _, v := range replies {
 		if e, ok := FirstError(v).(*client.ReplyError); ok && transient(e) {
@@ -107,20 +121,46 @@ func (c *Cluster) attempt(p *Pipeline) ([]resp.Value, error) {
 	return replies, err
 }
 
-func (c *Cluster) connect() (err error) {
-	s := Server{Addr: c.cfg.Endpoints[c.next%len(c.cfg.Endpoints)], User: c.cfg.User, Password: c.cfg.Password, TLS: c.cfg.TLS, Timeout: stallTimeout}
-	c.next++
-	if c.conn, err = s.Dial(c.ctx); err != nil {
-		return fmt.Errorf("no node can be reached: %w", err)
+// hangs reports whether a PING on a new connection times out before ctx ends. Any reply, even NOAUTH, is a sign of life.
+func (s Server) hangs(ctx context.Context) bool {
+	conn, err := s.Dial(ctx)
+	if err == nil {
+		defer conn.Close()
+		_, err = conn.Do("PING")
 	}
-	id, err := c.conn.Do("RAFT", "ID")
+	e, ok := errors.AsType[net.Error](err)
+	return ok && e.Timeout() && ctx.Err() == nil
+}
+
+// Connections returns how many connections were made. While it stays the same, one process answers.
+func (c *Cluster) Connections() int { return c.connections }
+
+func (c *Cluster) connect() error {
+	type node struct {
+		conn  *Conn
+		id    string
+		index int
+	}
+	cfg, first, want := c.cfg, c.next, c.id
+	n, err := Hedge(c.ctx, len(cfg.Endpoints), func(ctx context.Context, i int) (node, error) {
+		s := Server{Addr: cfg.Endpoints[(first+i)%len(cfg.Endpoints)], User: cfg.User, Password: cfg.Password, TLS: cfg.TLS, Timeout: stallTimeout}
+		conn, err := s.Dial(ctx)
+		if err != nil {
+			return node{}, fmt.Errorf("no node can be reached: %w", err)
+		}
+		id, err := conn.Do("RAFT", "ID")
+		if err != nil {
+			return node{}, fmt.Errorf("%s: %w", s.Addr, err)
+		}
+		if id.Text() == "" || want != "" && want != id.Text() {
+			return node{}, fmt.Errorf("%s does not belong to the cluster", s.Addr)
+		}
+		return node{conn, id.Text(), first + i}, nil
+	})
 	if err != nil {
-		return fmt.Errorf("%s: %w", s.Addr, err)
+		return err
 	}
-	if id.Text() == "" || c.id != "" && c.id != id.Text() {
-		return fmt.Errorf("%s does not belong to the cluster", s.Addr)
-	}
-	c.id = id.Text()
+	c.conn, c.id, c.next = n.conn, n.id, n.index+1
 	c.connections++
 	return nil
 }

@@ -73,6 +73,7 @@ type forecast struct {
 
 	growth   int64 // after the keys so far
 	peak     int64 // of growth
+	usage    int64 // MEMORY USAGE of the keys that are replaced
 	replaced []replacement
 }
 
@@ -123,6 +124,7 @@ func (f *forecast) flush() error {
 			}
 			if usage := replies[step*i+1].Int; usage > 0 { // otherwise it is taken to keep its size
 				f.growth += s.growthOver(usage)
+				f.usage += usage
 			}
 		}
 		f.peak = max(f.peak, f.growth)
@@ -139,6 +141,9 @@ func (k *checker) askMemory(src rdb.Source) error {
 	}
 	info, f := ParseInfo(replies[1]), &k.forecast
 	limit := info.Int("maxmemory")
+	if k.opts.Bounded {
+		limit -= margin(limit)
+	}
 	free := limit
 	if !k.opts.Flushed {
 		free = min(max(limit-info.Int("used_memory")+k.reclaimable, 0), limit)
@@ -155,6 +160,13 @@ func (k *checker) askMemory(src rdb.Source) error {
 		if err := f.flush(); err != nil {
 			return err
 		}
+	}
+	if k.opts.Deleted != nil && !k.opts.Flushed {
+		deleted, err := k.opts.Deleted()
+		if err != nil {
+			return err
+		}
+		f.peak, free = f.growth+f.usage, max(limit-info.Int("used_memory")+deleted, 0)
 	}
 	if f.peak > free {
 		k.problem("about %s of data, with %s available below maxmemory", mebibytes(f.peak), mebibytes(free))

@@ -17,6 +17,9 @@ func (w *Writer) Put(r *rdb.Record) error {
 	if reason := w.limits.Refuses(r); reason != "" {
 		return fmt.Errorf("the cluster cannot hold key %.80q: %s", r.Key, reason)
 	}
+	if w.Bounded && w.admit(r) != nil {
+		return w.err
+	}
 	large := needsStaging(r)
 	if large && w.Missing && w.keeps(r) {
 		return w.err

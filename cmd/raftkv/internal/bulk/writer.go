@@ -28,6 +28,8 @@ type Writer struct {
 	// InPlace makes Put delete a large collection and build the new one under its own name. That
 	// needs no memory for a second copy, but clients can see the unfinished value.
 	InPlace bool
+	// Bounded makes Put fail with ErrFull before the cluster reaches maxmemory. It may delete the key's old value first.
+	Bounded bool
 	// Trailer, if set, returns a command for database 0 that ends each transaction.
 	Trailer func() []string
 	// Kept counts the keys that Missing left alone. It is valid after Flush.
@@ -38,6 +40,7 @@ type Writer struct {
 	session string
 	seq     int64
 	guard   memoryGuard
+	budget  budget
 	staging Key  // holds an unfinished value, if it has a name
 	keeping bool // the value whose parts are being put is not written
 	staged  bool // the result of the last step that suspends

@@ -80,9 +80,21 @@ func (m *migration) takeOver() error {
 			return err
 		}
 		if err := bulk.FirstError(replies[1]); err != nil {
+			if m.full = replyCode(err) == "OOM"; m.full { // startOver claims it
+				return nil
+			}
 			return err
 		}
 	}
+}
+
+// claim is takeOver for a run that cannot go on in a full cluster.
+func (m *migration) claim() error {
+	m.full = false
+	if err := m.takeOver(); err != nil || !m.full {
+		return err
+	}
+	return errors.New("the cluster is above its maxmemory; raise that or delete data, then run this command again")
 }
 
 func (m *migration) saveCheckpoint() []string { return []string{"SET", CheckpointKey, m.at.String()} }
@@ -114,7 +126,7 @@ func (m *migration) requireEmpty() error {
 }
 
 // resumable reports whether the cluster holds a complete copy that is to be continued.
-func (m *migration) resumable() bool { return m.at.Copied && !m.Replace }
+func (m *migration) resumable() bool { return m.at.Copied && !m.Replace && !m.full }
 
 func cannotContinue(reason string) error {
 	return fmt.Errorf("the cluster holds a copy that this source cannot continue: %s; "+
@@ -165,6 +177,14 @@ func (m *migration) bindPositions() {
 
 // startOver deletes the selected keys and marks the cluster as holding an incomplete copy.
 func (m *migration) startOver() error {
+	if m.full { // only deletions are accepted
+		if err := m.deleteSelected(); err != nil {
+			return err
+		}
+		if err := m.claim(); err != nil {
+			return err
+		}
+	}
 	fresh := m.at.Session == ""
 	m.at = checkpoint{Session: m.writer.Session(), Selection: m.Selection.String(), Layout: m.layout(), Shards: make([]position, len(m.shards))}
 	m.bindPositions()
@@ -183,6 +203,10 @@ func (m *migration) startOver() error {
 	}
 	m.verified, m.abortedAt, m.writer.Trailer = false, nil, m.saveCheckpoint
 	m.Replace = false // from here on a lost connection resumes
+	return m.deleteSelected()
+}
+
+func (m *migration) deleteSelected() error {
 	if m.Selection.All() {
 		m.writer.Command(0, []byte("FLUSHALL"))
 		m.writer.Command(0, []byte("FUNCTION"), []byte("FLUSH"))

@@ -125,7 +125,10 @@ func (m *migration) selected(src rdb.Source) rdb.Source {
 
 // copy reads the data twice: to check it, and to write it in place of the cluster's selected keys.
 func (m *migration) copy(data func(activity string) rdb.Source) error {
-	opts := bulk.Options{DryRun: m.DryRun, Flushed: m.Selection.All(), InPlace: true, SkipUnsupported: m.SkipUnsupported}
+	opts := bulk.Options{
+		DryRun: m.DryRun, Flushed: m.Selection.All(), InPlace: true, Bounded: true,
+		SkipUnsupported: m.SkipUnsupported, Deleted: m.selectedUsage,
+	}
 	plan, err := bulk.Check(m.cluster, m.selected(data("checking")), opts)
 	if err != nil {
 		return err

@@ -3,13 +3,18 @@ package migrate
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/raftkv/raftkv/cmd/raftkv/internal/bulk"
+	"github.com/raftkv/raftkv/resp"
 )
 
 const (
 	pollInterval = 50 * time.Millisecond
+	// reportInterval is how often the cluster and the topology are checked, and then the state is reported.
+	reportInterval = time.Second
 	// quietPeriod is how long the source must be without writes before the migration finishes.
 	quietPeriod = time.Second
 	// clockTolerance is how far the clocks of the source and the cluster may differ.
@@ -31,46 +36,74 @@ func (m *migration) follow() error {
 		return err
 	}
 	m.lastWrite = time.Now()
-	var nextCopy time.Time
+	var nextCopy, nextReport time.Time
+	var searched time.Time // the last write before the last search for lost keys at the switch
 	for warned := false; ; {
 		asked, finishing := time.Now(), m.finishing()
 		lag, err := m.catchUpAll()
 		if err != nil {
 			return err
 		}
-		quiet := asked.Sub(m.lastWrite) >= quietPeriod
+		switching := finishing && asked.Sub(m.lastWrite) >= quietPeriod
 		switch {
 		case !m.verified:
 			err = m.verifyAll()
-		case len(m.dirty) >= dirtyBatch || finishing && quiet && len(m.dirty) > 0:
+		case switching && len(m.dirty)+len(m.postponed) > 0:
+			maps.Copy(m.dirty, m.postponed)
 			err = m.verifyKeys(m.dirty)
-		case len(m.stale) > 0 && asked.After(nextCopy):
-			began := time.Now()
-			err = m.verifyKeys(m.stale)
-			nextCopy = time.Now().Add(max(copyPause*time.Since(began), pollInterval))
-		case finishing && quiet:
-			if err = m.checkEvictions(); err == nil && m.verified {
+		case switching && (m.evictions.suspected || !searched.Equal(m.lastWrite)):
+			searched = m.lastWrite
+			err = m.restoreLost()
+		case switching:
+			if err = m.pollEvictions(); err == nil && !m.evictions.suspected {
 				return nil
 			}
+		case len(m.dirty) >= dirtyBatch:
+			err = m.verifyBatch()
+		case asked.After(nextCopy) && len(m.due(m.stale)) > 0:
+			began := time.Now()
+			err = m.verifyAgain(m.due(m.stale))
+			nextCopy = time.Now().Add(max(copyPause*time.Since(began), pollInterval))
 		case finishing && !warned && m.lastWrite.After(asked):
 			m.Event("Redis still receives writes; waiting until they stop")
 			warned = true
-		case !finishing && !m.prompted && len(m.stale) > 0:
-			m.prompt(fmt.Sprintf("verified, except for %d keys that keep changing and wait for a new copy", len(m.stale)))
-		case !finishing && !m.prompted:
-			m.prompt("verified and in sync")
+		case asked.After(nextReport):
+			err = m.report(lag, time.Since(asked))
+			nextReport = time.Now().Add(reportInterval)
 		default:
-			state := "in sync"
-			if len(m.stale) > 0 {
-				state = fmt.Sprintf("behind: %d keys wait for a new copy", len(m.stale))
-			}
-			m.Status("%s: lag %d bytes, %d ms; %d commands replayed", state, lag, time.Since(asked).Milliseconds(), m.Replayed)
 			time.Sleep(pollInterval - time.Since(asked))
 		}
 		if err != nil {
 			return err
 		}
 	}
+}
+
+// report tells the operator the state, after it has checked for what the replication streams do not show.
+func (m *migration) report(lag int64, took time.Duration) error {
+	if err := m.pollEvictions(); err != nil {
+		return err
+	}
+	if m.evictions.suspected {
+		return m.restoreLost()
+	}
+	state := "in sync"
+	if len(m.stale) > 0 {
+		state = fmt.Sprintf("behind: %d keys wait for a new copy", len(m.stale))
+	}
+	switch err := m.confirmTopology(); {
+	case IsDialError(err) && m.MasterName != "": // reconnecting would lose the stream, and needs a Sentinel too
+		state = "no Sentinel confirms the primary"
+	case err != nil:
+		return err
+	case m.Finish || m.prompted:
+	case len(m.stale) > 0:
+		m.prompt(fmt.Sprintf("verified, except for %d keys that keep changing and wait for a new copy", len(m.stale)))
+	default:
+		m.prompt("verified and in sync")
+	}
+	m.Status("%s: lag %d bytes, %d ms; %d commands replayed", state, lag, took.Milliseconds(), m.Replayed)
+	return nil
 }
 
 // drain applies the changes that were received before the source failed. It may never send them again.
@@ -90,10 +123,12 @@ func (m *migration) drain() error {
 
 func (m *migration) learnCommands() error {
 	list, err := m.cluster.Do("COMMAND")
-	m.known = map[string]bool{}
+	m.known, m.growing = map[string]bool{}, map[string]bool{}
 	for _, c := range list.Array {
-		if len(c.Array) > 0 {
-			m.known[c.Array[0].Text()] = true
+		if len(c.Array) > 2 {
+			name := c.Array[0].Text()
+			m.known[name] = true
+			m.growing[name] = slices.ContainsFunc(c.Array[2].Array, func(flag resp.Value) bool { return flag.Text() == "denyoom" })
 		}
 	}
 	return err

@@ -110,20 +110,35 @@ func (m *migration) scan(s store, activity string, visit func(db int, keys []str
 	return others, nil
 }
 
-// scanSource is scan for every shard, with pages cut into groups that can be dumped together.
-func (m *migration) scanSource(activity string, visit func(sh *shard, db int, keys []string) error) error {
+// scanShards is scan for every shard.
+func (m *migration) scanShards(activity string, visit func(sh *shard, db int, keys []string) error) error {
 	for _, sh := range m.shards {
 		_, err := m.scan(sh.source, m.describe(activity, sh), func(db int, page []string) error {
 			if i := slices.IndexFunc(page, func(key string) bool { return m.shardOf(key) != sh.index }); i >= 0 {
 				return slotsMove("%s holds key %.60q of another shard", sh.source.server.Addr, page[i])
 			}
-			return sh.source.inGroups(db, page, func(keys []string) error { return visit(sh, db, keys) })
+			return visit(sh, db, page)
 		})
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// absentFrom returns those keys that a store lacks.
+func absentFrom(s store, db int, keys []string) (absent []string, err error) {
+	p := new(bulk.Pipeline)
+	for _, key := range keys {
+		p.Add("EXISTS", key)
+	}
+	replies, err := s.Run(db, p)
+	for i, exists := range replies {
+		if exists.Int == 0 {
+			absent = append(absent, keys[i])
+		}
+	}
+	return absent, err
 }
 
 // describe names the shard in an activity, if there are several.
@@ -145,6 +160,11 @@ func groupBy(keys []string, index func(key string) int) map[int][]string {
 }
 
 type keySet map[bulk.Key]struct{}
+
+func (s keySet) has(k bulk.Key) bool {
+	_, ok := s[k]
+	return ok
+}
 
 // byDatabase returns a copy of the set.
 func (s keySet) byDatabase() map[int][]string {

@@ -15,10 +15,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/raftkv/raftkv/client"
 	"github.com/raftkv/raftkv/cmd/raftkv/internal/bulk"
+	"github.com/raftkv/raftkv/statemachine"
 )
 
 // Config describes a migration.
@@ -55,25 +57,30 @@ type migration struct {
 	writer  *bulk.Writer
 
 	topology
+	finder   finder
 	shards   []*shard
 	scanning bool // the shards have no replication streams
 
-	at          checkpoint      // covers every command given to the writer
-	known       map[string]bool // commands that the cluster has
-	announced   map[string]bool // commands that it lacks, once they were reported
-	prompted    bool
-	lastWrite   time.Time // by a client of the source
-	lastContact time.Time // with the source
+	at               checkpoint      // covers every command given to the writer
+	known            map[string]bool // commands that the cluster has
+	growing          map[string]bool // those that may need memory
+	announced        map[string]bool // commands that it lacks, once they were reported
+	full             bool            // the cluster is above maxmemory, so that the checkpoint could not be claimed
+	prompted         bool
+	warnedOfTouching bool
+	lastWrite        time.Time // by a client of the source
+	lastContact      time.Time // with the source
 
-	// Once verified is set, every key outside dirty equals the source at offset at.
-	verified bool
-	dirty    keySet
-	stale    keySet              // those of dirty that are known to have missed a change
-	skipped  map[bulk.Key]string // with the reason; they are absent from the cluster
-	others   int64               // keys in the cluster's selected databases that are not migrated
+	// Once verified is set, every key outside dirty and postponed equals the source at offset at, unless it was evicted.
+	verified  bool
+	dirty     keySet
+	postponed keySet                 // large keys, which do not count towards a batch
+	stale     keySet                 // those of both that are known to have missed a change
+	large     map[bulk.Key]time.Time // large keys, and when verifyAgain last read them
+	skipped   map[bulk.Key]string    // with the reason; they are absent from the cluster
+	others    int64                  // keys in the cluster's selected databases that are not migrated
 
-	evicted   int64   // the cluster's evicted_keys when verification began
-	evictions int     // how often that invalidated a verification
+	evictions evictionWatch
 	abortedAt []int64 // by shard: up to this offset, commands that may fail are left to verification
 }
 
@@ -82,6 +89,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	m := &migration{Config: cfg, ctx: ctx, cluster: bulk.NewCluster(ctx, cfg.Target), announced: map[string]bool{}}
+	m.finder = finder{given: cfg.Source, masterName: cfg.MasterName, sentinelPassword: cfg.SentinelPassword}
 	defer m.cluster.Close()
 	if !m.DryRun {
 		if err := m.openWriter(); err != nil {
@@ -91,6 +99,9 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	}
 	if err := m.takeOver(); err != nil {
 		return Result{}, err
+	}
+	if m.full && !m.Replace {
+		m.Event("the cluster is above its maxmemory, so the migration cannot resume; copying again if the data fits")
 	}
 	for {
 		err := m.attempt()
@@ -102,10 +113,12 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 		}
 		if replyCode(err) == "EXECABORT" && !m.scanning && m.advancedSinceAbort() {
 			m.Event("%v; copying the affected keys instead", err)
-			if err := m.rewind(); err != nil {
-				return m.Result, err
+			if err = m.rewind(); err == nil {
+				continue
 			}
-			continue
+		}
+		if errors.Is(err, bulk.ErrFull) || replyCode(err) != "" && strings.Contains(err.Error(), statemachine.OutOfMemory) {
+			return m.Result, fmt.Errorf("%w; raise maxmemory or delete data, then run this command again", err)
 		}
 		// A source that never answered is more likely a wrong address than an outage.
 		if e, ok := errors.AsType[*sourceError](err); !ok || !e.transient || time.Since(m.lastContact) > 2*m.Source.Timeout {
@@ -123,7 +136,7 @@ func (m *migration) openWriter() error {
 	writer, err := bulk.NewWriter(m.cluster)
 	if err == nil {
 		// No application reads the selected keys yet, and a staged copy might not fit.
-		m.writer, writer.InPlace = writer, true
+		m.writer, writer.InPlace, writer.Bounded = writer, true, true
 		go keepAlive(m.ctx, m.Target, writer.Session())
 	}
 	return err
@@ -163,19 +176,29 @@ func (m *migration) rewind() error {
 	for _, p := range m.at.Shards {
 		m.abortedAt = append(m.abortedAt, p.Offset)
 	}
-	return m.takeOver() // closes the previous session
+	return m.claim() // closes the previous session
 }
 
 // attempt migrates for as long as the connections to the source last.
-func (m *migration) attempt() error {
+func (m *migration) attempt() (err error) {
 	if !m.DryRun {
 		if err := m.writer.Flush(); err != nil {
 			return err
 		}
 	}
-	defer m.disconnect()
-	if err := m.connect(); err != nil {
+	ctx, abort := context.WithCancelCause(m.ctx)
+	defer func() {
+		if IsSourceError(err) { // the watcher may have closed the connections
+			err = cmp.Or(context.Cause(ctx), err)
+		}
+		abort(nil)
+		m.disconnect()
+	}()
+	if err := m.connect(ctx); err != nil {
 		return err
+	}
+	if m.sharded() || m.MasterName != "" {
+		go m.finder.watch(ctx, m.topology, abort) // owns copies; ends with ctx
 	}
 	if err := m.requireLayout(); err != nil {
 		return err

@@ -112,20 +112,45 @@ func (m *migration) replayWrite(sh *shard, name string, args [][]byte) error {
 			return nil
 		}
 	}
+	if fits, err := m.fits(sh, db, name, args); err != nil {
+		return err
+	} else if !fits {
+		return m.skipForMemory(sh, name, args, uncertain)
+	}
 	m.Replayed++
 	m.noteWrite(db, name, args)
-	m.markDirty(uncertain...)
+	// Equal hashes stay equal under HDEL. Otherwise expiring fields would have a hash dumped over and over at the switch.
+	if name != "hdel" {
+		m.markDirty(uncertain...)
+	}
+	if len(m.stale) > 0 && (len(uncertain) > 1 || derives(name)) &&
+		slices.ContainsFunc(args[1:], func(arg []byte) bool { return m.stale.has(bulk.Key{DB: db, Name: string(arg)}) }) {
+		m.markStale(uncertain...) // the difference spreads
+	}
 	switch {
 	case len(uncertain) == 0:
 		m.writer.Command(db, args...)
 	case !m.skipsFailures(sh):
 		m.writer.Try(db, func(v resp.Value) {
-			if v.Kind == resp.KindError {
+			// Redis replicates only those changes of a TTL that succeeded: the key has expired here first.
+			if v.Kind == resp.KindError || (name == "pexpireat" || name == "persist") && v.Int == 0 {
 				m.markStale(uncertain...)
 			}
 		}, args...)
 	}
 	return nil
+}
+
+// skipForMemory leaves a command that may not fit to verification, which knows the size of the result.
+// A peak that is over by then does not stop the migration, nor a run that resumes before it.
+func (m *migration) skipForMemory(sh *shard, name string, args [][]byte, keys []bulk.Key) (err error) {
+	if len(keys) == 0 {
+		keys, err = sh.source.keysOf(sh.at.DB, name, args)
+	}
+	m.wrote()
+	m.verified = m.verified && len(keys) > 0
+	m.markStale(keys...)
+	return err
 }
 
 // ownKeys returns the selected ones among the keys of a command in a shard's stream.

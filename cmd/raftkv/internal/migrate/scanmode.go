@@ -39,7 +39,7 @@ func (m *migration) copyByScan() error {
 		if err := m.verifyAll(); err != nil {
 			return err
 		}
-		if err := m.checkEvictions(); err != nil {
+		if err := m.restoreLost(); err != nil {
 			return err
 		}
 		after, err := m.activity()
@@ -50,7 +50,7 @@ func (m *migration) copyByScan() error {
 			m.Event("copied %d keys that had changed", m.Recopied-recopied)
 		case after.changes > before.changes && after.expiredFields == before.expiredFields:
 			m.Event("Redis still receives writes")
-		case m.verified:
+		case m.verified && !m.evictions.suspected:
 			return m.finish()
 		}
 	}
@@ -120,12 +120,18 @@ func (m *migration) scanned(activity string) rdb.Source {
 				return err
 			}
 		}
-		return m.scanSource(activity, func(sh *shard, db int, keys []string) error {
-			d, err := sh.source.dump(db, keys, dumpPlain)
-			for i := 0; err == nil && i < len(keys); i++ {
-				err = d.values[i].records(bulk.Key{DB: db, Name: keys[i]})(yield)
+		return m.scanShards(activity, func(sh *shard, db int, page []string) error {
+			sizes, err := sh.source.sizes(db, page)
+			if err != nil {
+				return err
 			}
-			return err
+			return inGroups(page, sizes, func(keys []string) error {
+				d, err := sh.source.dump(db, keys, dumpPlain)
+				for i := 0; err == nil && i < len(keys); i++ {
+					err = d.values[i].records(bulk.Key{DB: db, Name: keys[i]})(yield)
+				}
+				return err
+			})
 		})
 	}
 }

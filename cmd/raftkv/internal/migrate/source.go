@@ -63,12 +63,13 @@ func refused(err error) bool {
 
 // source is an ordinary client connection to Redis. It only reads.
 type source struct {
-	ctx    context.Context
-	server bulk.Server
-	conn   *bulk.Conn
-	db     int
-	info   bulk.Info // when the connection was made
-	exact  bool      // it has PEXPIRETIME, as from Redis 7 on
+	ctx     context.Context
+	server  bulk.Server
+	conn    *bulk.Conn
+	db      int
+	info    bulk.Info // when the connection was made
+	exact   bool      // it has PEXPIRETIME, as from Redis 7 on
+	touches bool      // it lacks CLIENT NO-TOUCH, so DUMP counts as a use of the key
 
 	keyRanges map[string]keyRange // by command; nil until keysOf needs it
 }
@@ -78,7 +79,7 @@ func dialSource(ctx context.Context, server bulk.Server) (*source, error) {
 	if err != nil {
 		return nil, dialFailed(err)
 	}
-	replies, err := conn.Run(new(bulk.Pipeline).Add("INFO").Add("PEXPIRETIME", CheckpointKey).Add("RAFT", "ID"))
+	replies, err := conn.Run(new(bulk.Pipeline).Add("INFO").Add("PEXPIRETIME", CheckpointKey).Add("RAFT", "ID").Add("CLIENT", "NO-TOUCH", "ON"))
 	if err != nil {
 		return nil, dialFailed(err)
 	}
@@ -92,7 +93,10 @@ func dialSource(ctx context.Context, server bulk.Server) (*source, error) {
 		err = sentinelError(info)
 	default:
 		probe := bulk.FirstError(replies[1]) // a redirection shows that the command exists
-		return &source{ctx: ctx, server: server, conn: conn, info: info, exact: !refused(probe) || replyCode(probe) == "ASK"}, nil
+		return &source{
+			ctx: ctx, server: server, conn: conn, info: info,
+			exact: !refused(probe) || replyCode(probe) == "ASK", touches: replies[3].Kind == resp.KindError,
+		}, nil
 	}
 	conn.Close()
 	return nil, err
@@ -297,16 +301,26 @@ func (s *source) dump(db int, keys []string, mode dumpMode) (d dumpedKeys, err e
 // pageBytes bounds the values that are dumped together, unless one alone is larger.
 const pageBytes = 8 << 20
 
-// inGroups calls visit with groups of keys of about pageBytes. Without MEMORY USAGE there is one group.
-func (s *source) inGroups(db int, keys []string, visit func(keys []string) error) error {
-	p := new(bulk.Pipeline)
-	for _, key := range keys {
-		p.Add("MEMORY", "USAGE", key)
+// unknownSize is the size of a key on a server that refuses MEMORY USAGE.
+const unknownSize = -1
+
+// sizes returns the MEMORY USAGE of keys.
+func (s *source) sizes(db int, keys []string) ([]int64, error) {
+	replies, err := s.exchange(db, memoryUsage(keys))
+	sizes := make([]int64, len(replies))
+	for i, v := range replies {
+		if sizes[i] = v.Int; v.Kind == resp.KindError {
+			sizes[i] = unknownSize
+		}
 	}
-	sizes, err := s.exchange(db, p)
+	return sizes, err
+}
+
+// inGroups calls visit with groups of keys of about pageBytes, and with each large key alone.
+func inGroups(keys []string, sizes []int64, visit func(keys []string) error) (err error) {
 	start, bytes := 0, int64(0)
-	for i := 0; err == nil && i < len(sizes); i++ {
-		if bytes += sizes[i].Int; bytes >= pageBytes || i+1 == len(keys) {
+	for i := 0; err == nil && i < len(keys); i++ {
+		if bytes += sizes[i]; bytes >= pageBytes || i+1 == len(keys) || max(sizes[i], sizes[i+1]) >= largeBytes {
 			err, start, bytes = visit(keys[start:i+1]), i+1, 0
 		}
 	}

@@ -1,10 +1,9 @@
 package migrate
 
 import (
-	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 
@@ -12,13 +11,14 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/raftkv/internal/bulk"
 	"github.com/raftkv/raftkv/internal/hashslot"
-	"github.com/raftkv/raftkv/resp"
 )
 
 // topology says which servers hold the source's keys.
 type topology struct {
 	addrs []string // of the primaries, ordered by their lowest slot; one unless the source is a Redis Cluster
 	owner []int    // index into addrs by hash slot; nil unless the source is a Redis Cluster
+	ids   []string // of the primaries; unlike their addresses, all nodes of a Redis Cluster agree on them
+	peers []string // addresses of the Redis Cluster's nodes, or of the other Sentinels
 }
 
 // sharded reports whether the source is a Redis Cluster, even one of a single shard.
@@ -40,6 +40,17 @@ func (t topology) layout() string {
 	return fmt.Sprintf("%016x", xxh3.HashString(fmt.Sprint(t.owner)))
 }
 
+// requireSame returns an error if other servers now hold the keys.
+func (t topology) requireSame(now topology) error {
+	switch {
+	case !slices.Equal(now.owner, t.owner):
+		return slotsMove("their owners changed")
+	case !slices.Equal(now.ids, t.ids):
+		return fromSource(errors.New("a failover has changed the primary"))
+	}
+	return nil
+}
+
 // slotsMove returns the error that ends a migration from a Redis Cluster that is resharded.
 // Two streams then carry the same key, and nothing orders them.
 func slotsMove(format string, args ...any) error {
@@ -56,15 +67,16 @@ type shard struct {
 	touched keySet    // if not nil, it collects the keys of replayed commands
 }
 
-// connect finds the source's servers and connects to each. disconnect undoes it, also after an error.
-func (m *migration) connect() error {
-	found, err := m.discover()
+// connect finds the source's servers and connects to each, until ctx ends. disconnect undoes it, also after an error.
+func (m *migration) connect(ctx context.Context) error {
+	found, err := m.finder.find(ctx)
 	if err != nil {
 		return err
 	}
 	m.topology, m.shards = found, nil
+	m.finder.learn(found)
 	for i, addr := range found.addrs {
-		s, err := dialSource(m.ctx, m.server(addr))
+		s, err := dialSource(ctx, m.finder.server(addr))
 		if err != nil {
 			return err
 		}
@@ -72,8 +84,21 @@ func (m *migration) connect() error {
 		if err := m.requireCurrent(s, s.info); err != nil {
 			return err
 		}
+		m.warnOfTouching(s)
 	}
 	return m.requireSettledSlots()
+}
+
+// warnOfTouching says once that reading all keys changes which of them the source evicts.
+func (m *migration) warnOfTouching(s *source) {
+	policy := s.info["maxmemory_policy"]
+	if m.warnedOfTouching || !s.touches || s.info["role"] != "master" || s.info.Int("maxmemory") == 0 ||
+		!strings.HasSuffix(policy, "-lru") && !strings.HasSuffix(policy, "-lfu") {
+		return
+	}
+	m.warnedOfTouching = true
+	m.Event("warning: %s evicts by %s and does not accept CLIENT NO-TOUCH (Redis 7.2), so migrating counts as a use of every key; "+
+		"a replica as the source avoids that", s.server.Addr, policy)
 }
 
 func (m *migration) disconnect() {
@@ -91,12 +116,6 @@ func (sh *shard) detach() {
 	}
 }
 
-func (m *migration) server(addr string) bulk.Server {
-	s := m.Source
-	s.Addr = addr
-	return s
-}
-
 // requireCurrent refuses a server that may lack writes, given its INFO replication.
 func (m *migration) requireCurrent(s *source, info bulk.Info) error {
 	switch {
@@ -110,21 +129,25 @@ func (m *migration) requireCurrent(s *source, info bulk.Info) error {
 	return nil
 }
 
-// confirmTopology checks before the switch that no other server has taken writes.
+// confirmTopology checks that no other server has taken writes. Of a Redis Cluster it asks
+// only the primaries, each of which knows best which slots it has given away.
 func (m *migration) confirmTopology() error {
-	if !m.sharded() && m.MasterName == "" {
-		return nil
+	if m.MasterName != "" {
+		now, err := m.finder.recheck(m.ctx)
+		if err != nil {
+			return err
+		}
+		return m.requireSame(now)
 	}
-	now, err := m.discover()
-	switch {
-	case err != nil:
-		return err
-	case now.layout() != m.layout():
-		return slotsMove("their owners changed")
-	case !slices.Equal(now.addrs, m.addrs):
-		return fromSource(errors.New("a failover has changed the primary"))
+	// Open slots come first: one that closes between the two questions has a new owner by the second.
+	err := m.requireSettledSlots()
+	for i := 0; err == nil && m.sharded() && i < len(m.shards); i++ {
+		var now topology
+		if now, err = m.shards[i].source.slots(); err == nil {
+			err = m.requireSame(now)
+		}
 	}
-	return m.requireSettledSlots()
+	return err
 }
 
 // requireSettledSlots refuses a slot that is half migrated, which only the two nodes involved report.
@@ -143,99 +166,4 @@ func (m *migration) requireSettledSlots() error {
 		}
 	}
 	return nil
-}
-
-func (m *migration) discover() (topology, error) {
-	if m.MasterName != "" {
-		addr, err := m.askSentinel()
-		return topology{addrs: []string{addr}}, err
-	}
-	t, err := m.askNode(m.Source.Addr)
-	for i := 0; err != nil && m.sharded() && i < len(m.addrs); i++ { // the node that was given may be the one that failed
-		t, err = m.askNode(m.addrs[i])
-	}
-	return t, err
-}
-
-func (m *migration) askNode(addr string) (topology, error) {
-	s, err := dialSource(m.ctx, m.server(addr))
-	if err != nil {
-		return topology{}, err
-	}
-	defer func() { s.conn.Close() }()
-	if s.info["cluster_enabled"] != "1" {
-		return topology{addrs: []string{addr}}, nil
-	}
-	slots, err := ask(s, 0, "CLUSTER", "SLOTS")
-	if err != nil {
-		return topology{}, err
-	}
-	return parseSlots(slots, addr)
-}
-
-// parseSlots reads the reply of CLUSTER SLOTS that the node at asked gave.
-func parseSlots(reply resp.Value, asked string) (topology, error) {
-	primaries := make([]string, hashslot.Count)
-	for _, r := range reply.Array {
-		if len(r.Array) < 3 || len(r.Array[2].Array) < 2 || r.Array[0].Int < 0 || r.Array[1].Int >= hashslot.Count {
-			return topology{}, errors.New("source: unexpected reply to CLUSTER SLOTS")
-		}
-		host, port := r.Array[2].Array[0].Text(), r.Array[2].Array[1].Text()
-		if host == "" { // the node does not know its address, or clients share one
-			host, _, _ = net.SplitHostPort(asked)
-		}
-		addr := net.JoinHostPort(host, port)
-		for slot := r.Array[0].Int; slot <= r.Array[1].Int; slot++ {
-			primaries[slot] = addr
-		}
-	}
-	t := topology{owner: make([]int, hashslot.Count)}
-	for slot, addr := range primaries {
-		if addr == "" {
-			return topology{}, fromSource(fmt.Errorf("slot %d of the Redis Cluster has no primary; see redis-cli --cluster check", slot))
-		}
-		if t.owner[slot] = slices.Index(t.addrs, addr); t.owner[slot] < 0 {
-			t.owner[slot], t.addrs = len(t.addrs), append(t.addrs, addr)
-		}
-	}
-	return t, nil
-}
-
-// askSentinel returns the address of the primary. A Sentinel without a password of its own
-// is asked without one first, and then with that of Redis.
-func (m *migration) askSentinel() (string, error) {
-	query := func(s bulk.Server) (resp.Value, error) {
-		conn, err := s.Dial(m.ctx)
-		if err != nil {
-			return resp.Value{}, err
-		}
-		defer conn.Close()
-		return conn.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", m.MasterName)
-	}
-	sentinel := m.Source
-	sentinel.User, sentinel.Password = "", m.SentinelPassword
-	v, err := query(sentinel)
-	if replyCode(err) == "NOAUTH" && m.Source.Password != "" {
-		v, err = query(m.Source)
-	}
-	switch {
-	case err != nil:
-		return "", dialFailed(fmt.Errorf("ask the Sentinel at %s: %w", sentinel.Addr, err))
-	case len(v.Array) != 2:
-		return "", fmt.Errorf("the Sentinel at %s knows no master named %q", sentinel.Addr, m.MasterName)
-	}
-	return net.JoinHostPort(v.Array[0].Text(), v.Array[1].Text()), nil
-}
-
-// sentinelError says how to migrate through the Sentinel that gave this INFO.
-func sentinelError(info bulk.Info) error {
-	var names []string
-	for i := range info.Int("sentinel_masters") {
-		name, _, _ := strings.Cut(strings.TrimPrefix(info[fmt.Sprint("master", i)], "name="), ",")
-		if name == "" {
-			break
-		}
-		names = append(names, name)
-	}
-	return fmt.Errorf("the source is a Sentinel; choose a master with --master-name: %s", cmp.Or(strings.Join(names, ", "), "it monitors none"))
 }

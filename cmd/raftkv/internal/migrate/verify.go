@@ -21,61 +21,41 @@ const namedKeys = 10
 
 // verifyAll reconciles every key of either side. Replaying may clear m.verified meanwhile.
 func (m *migration) verifyAll() error {
-	stats, err := m.cluster.Do("INFO", "stats")
+	err := m.pollEvictions()
 	if err != nil {
 		return err
 	}
-	m.verified, m.evicted = true, bulk.ParseInfo(stats).Int("evicted_keys")
-	m.dirty, m.stale, m.skipped = keySet{}, keySet{}, map[bulk.Key]string{}
-	err = m.scanSource("verifying", m.reconcile)
-	if err == nil {
-		m.others, err = m.scan(m.cluster, "looking for deleted keys", m.reconcileMissing)
+	m.verified, m.evictions.suspected = true, false
+	m.dirty, m.postponed, m.stale = keySet{}, keySet{}, keySet{}
+	m.skipped, m.large = map[bulk.Key]string{}, map[bulk.Key]time.Time{}
+	// Deleting comes first, because it frees memory for the copies.
+	if m.others, err = m.scan(m.cluster, "looking for deleted keys", m.reconcileMissing); err == nil {
+		err = m.scanShards("verifying", m.reconcileGroups)
 	}
 	m.verified = m.verified && err == nil
 	return err
-}
-
-// checkEvictions clears m.verified if the cluster may have evicted a verified key. The counter
-// also changes with the node that answers, so only repeated changes are an error.
-func (m *migration) checkEvictions() error {
-	replies, err := m.cluster.Run(0, new(bulk.Pipeline).Add("DBSIZE").Add("INFO", "stats")) // DBSIZE lets a follower catch up
-	if err != nil || bulk.ParseInfo(replies[1]).Int("evicted_keys") == m.evicted {
-		return err
-	}
-	if m.evictions++; m.evictions > 2 {
-		return errors.New("the cluster keeps evicting keys; raise its maxmemory and run this command again")
-	}
-	m.Event("the cluster has evicted keys; verifying again")
-	m.verified = false
-	return nil
 }
 
 // reconcileMissing reconciles those keys that the source lacks.
 func (m *migration) reconcileMissing(db int, page []string) error {
 	var missing []string
 	for i, keys := range groupBy(page, m.shardOf) {
-		p := new(bulk.Pipeline)
-		for _, key := range keys {
-			p.Add("EXISTS", key)
-		}
-		replies, err := m.shards[i].source.Run(db, p)
+		absent, err := absentFrom(m.shards[i].source, db, keys)
 		if err != nil {
 			return err
 		}
-		for j, exists := range replies {
-			if exists.Int == 0 {
-				missing = append(missing, keys[j])
-			}
-		}
+		missing = append(missing, absent...)
 	}
 	return m.reconcilePage(db, missing)
 }
 
 // verifyKeys reconciles the keys that are in a set now.
 func (m *migration) verifyKeys(set keySet) error {
+	left := len(set)
 	for db, keys := range set.byDatabase() {
 		for page := range slices.Chunk(keys, pageKeys) {
-			m.Status("verifying changed keys: %d left", len(set))
+			m.Status("verifying changed keys: %d left", left)
+			left -= len(page)
 			if err := m.reconcilePage(db, page); err != nil {
 				return err
 			}
@@ -87,12 +67,25 @@ func (m *migration) verifyKeys(set keySet) error {
 // reconcilePage reconciles keys of any shards.
 func (m *migration) reconcilePage(db int, page []string) error {
 	for i, keys := range groupBy(page, m.shardOf) {
-		sh := m.shards[i]
-		if err := sh.source.inGroups(db, keys, func(keys []string) error { return m.reconcile(sh, db, keys) }); err != nil {
+		if err := m.reconcileGroups(m.shards[i], db, keys); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// reconcileGroups reconciles keys of one shard, a bounded amount of data at a time.
+func (m *migration) reconcileGroups(sh *shard, db int, keys []string) error {
+	sizes, err := sh.source.sizes(db, keys)
+	if err != nil {
+		return err
+	}
+	for i, size := range sizes {
+		if size != unknownSize {
+			m.noteSize(bulk.Key{DB: db, Name: keys[i]}, size >= largeBytes)
+		}
+	}
+	return inGroups(keys, sizes, func(keys []string) error { return m.reconcile(sh, db, keys) })
 }
 
 // reconcile compares keys of one shard at the same replication offset, and copies those that differ.
@@ -105,7 +98,7 @@ func (m *migration) reconcile(sh *shard, db int, keys []string) error {
 			return err
 		}
 		return m.compare(sh, db, keys, want.values)
-	case !m.sharded():
+	case !m.sharded() || len(keys) == 1:
 		return m.reconcileAtomically(sh, db, keys)
 	}
 	// A transaction per slot would cost a round trip to both sides for nearly every key.
@@ -119,7 +112,7 @@ func (m *migration) reconcile(sh *shard, db int, keys []string) error {
 }
 
 func (m *migration) reconcileAtomically(sh *shard, db int, keys []string) error {
-	want, err := sh.source.dump(db, keys, dumpAtomic)
+	want, err := m.dump(sh, db, keys, dumpAtomic)
 	if errors.Is(err, errSourceFull) {
 		touched, err := m.reconcileUntouched(sh, db, keys)
 		for _, key := range touched {
@@ -139,7 +132,7 @@ func (m *migration) reconcileAtomically(sh *shard, db int, keys []string) error 
 // reconcileUntouched reads keys without a transaction. A key that the stream does not mention meanwhile
 // had the same value throughout, and is reconciled. The others are returned.
 func (m *migration) reconcileUntouched(sh *shard, db int, keys []string) (touched []string, err error) {
-	want, err := sh.source.dump(db, keys, dumpWindow)
+	want, err := m.dump(sh, db, keys, dumpWindow)
 	if err == nil {
 		err = m.catchUp(sh, want.before)
 	}
@@ -155,7 +148,7 @@ func (m *migration) reconcileUntouched(sh *shard, db int, keys []string) (touche
 	var names []string
 	var values []dumped
 	for i, key := range keys {
-		if _, ok := window[bulk.Key{DB: db, Name: key}]; ok {
+		if window.has(bulk.Key{DB: db, Name: key}) {
 			touched = append(touched, key)
 		} else {
 			names, values = append(names, key), append(values, want.values[i])
@@ -181,6 +174,7 @@ func (m *migration) compare(sh *shard, db int, keys []string, want []dumped) err
 			return fmt.Errorf("verify key %.80q: %w", name, err)
 		}
 		delete(m.dirty, key)
+		delete(m.postponed, key)
 		delete(m.stale, key)
 	}
 	return m.writer.Flush()
