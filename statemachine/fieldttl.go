@@ -29,11 +29,30 @@ const maxFieldExpiry = 1<<46 - 1
 func init() {
 	register([]operation{
 		{op: OpHExpire, name: "hexpire", level: 5, class: classWrite, flags: FlagIn | FlagAt | FlagNX | FlagXX | FlagGT | FlagLT, least: 2, most: unbounded, key: hashKey,
-			edits: firstKey, growth: addsArguments, undo: undoArguments, run: (*executor).hexpire},
+			edits: firstKey, growth: addsTTLs(always(checkLimit), 1), undo: undoArguments, run: (*executor).hexpire},
 		{op: OpHPersist, name: "hpersist", level: 5, class: classWrite, least: 2, most: unbounded, key: hashKey, frees: true,
 			edits: firstKey, growth: addsNothing, undo: undoArguments, run: (*executor).hpersist},
 		{op: OpHTTL, name: "hpttl", level: 5, class: classRead, flags: FlagAt, least: 2, most: unbounded, key: hashKey, run: (*executor).httl},
 	})
+}
+
+// addsTTLs returns the rule of a write that may give a TTL to each of its fields, which are step arguments apart.
+func addsTTLs(check func(*Command) memoryCheck, step int) *growthRule {
+	ttls := func(c *Command) (n int64) {
+		const excess = 16 // of a TTL's entries in two indexes, over store.FieldFootprint
+		for i := 1; i < len(c.Args) && c.Flags&(FlagIn|FlagAt) != 0; i += step {
+			if n += excess; step > 1 { // the name is stored as a field, too
+				n += store.DataFootprint(collection.KindHash, int64(len(c.Args[i])))
+			}
+		}
+		return n
+	}
+	return &growthRule{check: check, beyond: ttls, bytes: func(s *state, c *Command) int64 {
+		if s.level < growthLevel {
+			return argumentsAsFields(s, c)
+		}
+		return argumentsAsFields(s, c) + ttls(c)
+	}}
 }
 
 // fieldDeadline is requestedDeadline for hash fields. passed reports a deadline that deletes them.

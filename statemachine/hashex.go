@@ -19,9 +19,9 @@ func init() {
 		{op: OpHGetDel, name: "hgetdel", level: 6, class: classWrite, least: 2, most: unbounded, key: hashKey, frees: true,
 			edits: firstKey, growth: addsNothing, undo: undoArguments, run: (*executor).hgetDel},
 		{op: OpHGetEx, name: "hgetex", level: 6, class: classWrite, flags: FlagIn | FlagAt | FlagPersist, least: 2, most: unbounded, key: hashKey,
-			edits: firstKey, growth: &growthRule{check: checkNewTTLs, bytes: argumentsAsFields}, undo: undoArguments, run: (*executor).hgetEx},
+			edits: firstKey, growth: addsTTLs(checkNewTTLs, 1), undo: undoArguments, run: (*executor).hgetEx},
 		{op: OpHSetEx, name: "hsetex", level: 6, class: classWrite, flags: FlagIn | FlagAt | FlagKeepTTL | FlagNX | FlagXX, least: 3, most: unbounded, key: hashKey,
-			edits: firstKey, growth: addsArguments, undo: undoPairs, run: (*executor).hsetEx},
+			edits: firstKey, growth: addsTTLs(always(checkLimit), 2), undo: undoPairs, run: (*executor).hsetEx},
 	})
 }
 

@@ -37,7 +37,13 @@ func (ex *executor) lcs(c *Command, _ *item, dst []byte) []byte {
 	if int64(len(a)+1)*int64(len(b)+1) > maxCells {
 		return ex.refuse(dst, "ERR Insufficient memory, transient memory for LCS exceeds %d cells", maxCells)
 	}
-	width := len(b) + 1
+	width, table := len(b)+1, (len(a)+1)*(len(b)+1)
+	if c.Flags&FlagLen != 0 {
+		table = max(len(a), len(b)) + 1
+	}
+	if fault := ex.needNewScratch(c.Op, 4*int64(table)); fault != "" {
+		return appendError(dst, fault)
+	}
 	ex.st.Charge(4 * int64((len(a)+1)*width))
 	if c.Flags&FlagLen != 0 {
 		if len(a) > len(b) {

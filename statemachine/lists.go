@@ -265,17 +265,17 @@ func (ex *executor) listRemove(c *Command, it *item, dst []byte) []byte {
 	if most < 0 {
 		seq, most = l.Descend(l.Len()-1), -most // the smallest number stays below 0: no bound
 	}
-	removed := int64(0)
+	removed, partBytes := int64(0), 0
 	var parts [][2]int // of the list, which are made anew without the element; those in between stay
 	for i, e := range seq {
 		ex.st.Charge(store.VisitCost)
-		if e != string(c.Args[1]) {
+		if partBytes += len(e) + 1; e != string(c.Args[1]) {
 			continue
 		}
-		if n := len(parts) - 1; n >= 0 && i-parts[n][1] < closeBy && parts[n][0]-i < closeBy {
+		if n := len(parts) - 1; n >= 0 && partBytes <= maxPartBytes && i-parts[n][1] < closeBy && parts[n][0]-i < closeBy {
 			parts[n] = [2]int{min(i, parts[n][0]), max(i+1, parts[n][1])}
 		} else {
-			parts = append(parts, [2]int{i, i + 1})
+			parts, partBytes = append(parts, [2]int{i, i + 1}), 0
 		}
 		if removed++; removed == most {
 			break
@@ -311,6 +311,9 @@ func (ex *executor) listRemove(c *Command, it *item, dst []byte) []byte {
 // closeBy is how many elements lie between two parts of a list at least that LREM makes anew.
 const closeBy = 64
 
+// maxPartBytes bounds such a part, which is in memory twice while it is rewritten.
+const maxPartBytes = 256 << 10
+
 func (ex *executor) listTrim(c *Command, it *item, dst []byte) []byte {
 	if it != nil {
 		from, to := it.List().Range(c.Num, int64(c.Seq))
@@ -334,13 +337,14 @@ func (ex *executor) listFind(c *Command, it *item, dst []byte) []byte {
 			most = 0 // the smallest number: so Redis does
 		}
 	}
-	var places []int
-	looked := uint64(0)
+	var places []byte // encoded
+	looked, found := uint64(0), 0
 	for i, e := range seq {
 		ex.st.Charge(store.VisitCost)
 		if e == string(c.Args[1]) {
 			if rank = max(rank, 1) - 1; rank == 0 {
-				if places = append(places, i); int64(len(places)) == most {
+				places = appendInt(reserve(places, 0), int64(i))
+				if found++; int64(found) == most || ex.exceedsReply(len(places)) {
 					break
 				}
 			}
@@ -350,14 +354,12 @@ func (ex *executor) listFind(c *Command, it *item, dst []byte) []byte {
 		}
 	}
 	switch {
+	case many && ex.exceedsReply(len(places)):
+		return ex.refuseReply(c, dst)
 	case many:
-		dst = appendArray(dst, len(places))
-		for _, i := range places {
-			dst = appendInt(dst, int64(i))
-		}
-		return dst
-	case len(places) == 0:
+		return joined(appendArray(dst, found), places)
+	case found == 0:
 		return appendNil(dst)
 	}
-	return appendInt(dst, int64(places[0]))
+	return append(dst, places...)
 }

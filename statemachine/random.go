@@ -30,7 +30,11 @@ type lot interface {
 // draw calls f with names and values that it draws, see places.
 func draw(l lot, seed *codec.Rand, count int64, f func(name, value []byte)) {
 	n := l.Len()
-	if max(count, -count) < int64(n/8) {
+	if count >= int64(n) {
+		l.Each(func(name, value []byte) bool { f(name, value); return true })
+		return
+	}
+	if max(count, -count) < int64(n/8) || n > maxListed {
 		seed.Indexes(n, count, func(i int) { f(l.At(i)) })
 		return
 	}

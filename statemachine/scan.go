@@ -27,27 +27,26 @@ func init() {
 
 // keys answers all keys that match, in ascending order.
 func (ex *executor) keys(c *Command, _ *item, dst []byte) []byte {
-	pattern, size := c.Args[0], 0
+	pattern, found := c.Args[0], listing{}
 	every := string(pattern) == "*"
-	ex.found = ex.found[:0]
+	matches := func(it *item) bool { return !ex.st.Expired(it) && (every || MatchGlob(pattern, it.Key())) }
 	ex.st.Ascend(store.NewItem(nil), func(it *item) bool {
-		ex.st.Charge(store.VisitCost + int64(len(it.Key())))
-		if !ex.st.Expired(it) && (every || MatchGlob(pattern, it.Key())) {
-			ex.found = append(ex.found, it.Key())
-			size += len(it.Key())
+		if ex.st.Charge(store.VisitCost + int64(len(it.Key()))); matches(it) {
+			found.add(codec.BytesOf(it.Key()))
 		}
-		return size <= ex.maxReply()
+		return found.size <= ex.maxReply()
 	})
-	if size > ex.maxReply() {
-		dst = ex.refuse(dst, "ERR the keys are more than %d bytes; use SCAN", ex.maxReply())
-	} else {
-		dst = appendArray(reserveFor(dst, ex.found), len(ex.found))
-		for _, key := range ex.found {
-			dst = appendBytes(dst, key)
-		}
+	if found.size > ex.maxReply() {
+		return ex.refuse(dst, "ERR the keys are more than %d bytes; use SCAN", ex.maxReply())
 	}
-	ex.found = nil // it may be far larger than a page of scan
-	return dst
+	return found.append(dst, func(yield func([]byte)) {
+		ex.st.Ascend(store.NewItem(nil), func(it *item) bool {
+			if matches(it) {
+				yield(codec.BytesOf(it.Key()))
+			}
+			return true
+		})
+	})
 }
 
 // randomKey answers a key that the seed chooses. Those that are due are not

@@ -16,6 +16,43 @@ var (
 	minReplyBytes   int64 = 8 << 20
 )
 
+// maxListed bounds a list of elements that only saves time, and is not charged. It affects no result.
+var maxListed = 1 << 15
+
+// listing collects the elements of a reply whose length is not known in advance. A list of short
+// elements takes several times their size, so beyond maxListed it only counts them.
+type listing struct {
+	first       [][]byte
+	count, size int
+}
+
+func (l *listing) add(element []byte) {
+	if l.count, l.size = l.count+1, l.size+len(element); l.count <= maxListed {
+		l.first = append(l.first, element)
+	}
+}
+
+// append appends the array. If the list is incomplete, it calls again, which must yield the same elements.
+func (l *listing) append(dst []byte, again func(yield func(element []byte))) []byte {
+	dst = appendArray(reserve(dst, int64(l.size+l.count*elementHead)), l.count)
+	if l.count > len(l.first) {
+		again(func(element []byte) { dst = appendBytes(dst, element) })
+		return dst
+	}
+	for _, element := range l.first {
+		dst = appendBytes(dst, element)
+	}
+	return dst
+}
+
+// needNewScratch is needScratch for a command that was not checked below growthLevel.
+func (ex *executor) needNewScratch(op Op, bytes int64) (fault string) {
+	if ex.st.level < growthLevel {
+		return ""
+	}
+	return ex.needScratch(op, bytes)
+}
+
 // needScratch returns a refusal if a command needs more temporary memory than the smallest member has.
 func (ex *executor) needScratch(op Op, bytes int64) (fault string) {
 	if ex.st.memory.Capacity == 0 || !op.ReadOnly() && !ex.admission.checked {

@@ -62,10 +62,9 @@ func (ex *executor) sinter(c *Command, _ *item, dst []byte) []byte {
 		}
 		return appendInt(dst, n)
 	}
-	var found [][]byte
-	size := 0
+	found, size, before := listing{}, 0, ex.steps
 	fault = ex.intersect(list, func(member []byte) bool {
-		found = append(found, member)
+		found.add(member)
 		size += len(member) + collection.FieldOverhead
 		return size <= ex.maxReply()
 	})
@@ -75,7 +74,10 @@ func (ex *executor) sinter(c *Command, _ *item, dst []byte) []byte {
 	if size > ex.maxReply() {
 		return ex.refuse(dst, "ERR the members are more than %d bytes; use SINTERSTORE and SSCAN", ex.maxReply())
 	}
-	return appendMembers(dst, found)
+	return found.append(dst, func(yield func([]byte)) {
+		ex.steps = before // it is charged once
+		ex.intersect(list, func(member []byte) bool { yield(member); return true })
+	})
 }
 
 // combine returns the union of the sets under the keys, or with FlagInter their intersection, or with FlagDiff their difference.

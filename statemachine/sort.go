@@ -28,7 +28,56 @@ const (
 type sorted struct {
 	name   []byte
 	weight collection.Score
-	by     []byte // nil if there is nothing to sort by
+	by     sortValue
+}
+
+// sortValue is the value that a pattern finds, where it is stored: many elements may find the same long string.
+type sortValue struct {
+	flat  []byte
+	paged *collection.LongString
+}
+
+func (v sortValue) missing() bool { return v.flat == nil && v.paged == nil }
+
+func (v sortValue) content() collection.Content {
+	if v.paged != nil {
+		return collection.Content{Large: v.paged}
+	}
+	return collection.Content{Flat: v.flat}
+}
+
+func (v sortValue) size() int {
+	c := v.content()
+	return int(c.Bytes())
+}
+
+// bytes returns the value, or nil if it is missing. It copies a string in pages, into buffer if that is large enough.
+func (v sortValue) bytes(buffer []byte) []byte {
+	if v.paged == nil {
+		return v.flat
+	}
+	buffer = slices.Grow(buffer[:0], v.size())
+	for _, piece := range v.content().Pieces(0, v.size()) {
+		buffer = append(buffer, piece...)
+	}
+	return buffer
+}
+
+func (v sortValue) compare(w sortValue) int {
+	switch {
+	case v.paged == nil && w.paged == nil:
+		return bytes.Compare(v.flat, w.flat)
+	case v.paged == w.paged:
+		return 0
+	}
+	a, b, common := v.content(), w.content(), min(v.size(), w.size())
+	for at := 0; at < common; at += collection.PageBytes { // Slice does not copy within a page
+		end := min(at+collection.PageBytes, common)
+		if order := bytes.Compare(a.Slice(at, end), b.Slice(at, end)); order != 0 {
+			return order
+		}
+	}
+	return cmp.Compare(v.size(), w.size())
 }
 
 func init() {
@@ -116,19 +165,20 @@ func (ex *executor) sorted(c *Command, key, by []byte, get [][]byte) (out [][]by
 		}
 		all = all[from:to]
 	}
-	size := 0
+	size, name := 0, []byte(nil)
 	for i := range all {
 		if len(get) == 0 {
 			out = append(out, all[i].name)
 			size += len(all[i].name)
 		}
 		for _, pattern := range get {
-			value, ok := ex.lookup(pattern, all[i].name)
-			if !ok && !c.Op.ReadOnly() {
-				value = []byte{}
+			value := ex.lookup(pattern, all[i].name, &name)
+			if value.missing() && !c.Op.ReadOnly() {
+				value.flat = []byte{}
 			}
-			out = append(out, value)
-			size += len(value)
+			if size += value.size(); size <= ex.maxReply() {
+				out = append(out, value.bytes(nil))
+			}
 		}
 		if size > ex.maxReply() {
 			return nil, ex.refusal("ERR the sorted values are more than %d bytes; ask for fewer with LIMIT", ex.maxReply())
@@ -208,15 +258,17 @@ func elements(it *item, back bool) (n int, each func(from, to int, f func(name [
 // arrange sorts elements. It returns false if something to sort by is no number.
 func (ex *executor) arrange(all []sorted, how Flags, by []byte) bool {
 	numbers := true
+	var name, buffer []byte
 	for i := range all {
 		x := &all[i]
-		if x.by = x.name; how&FlagBy != 0 {
-			x.by, _ = ex.lookup(by, x.name)
+		if x.by.flat = x.name; how&FlagBy != 0 {
+			x.by = ex.lookup(by, x.name, &name)
 		}
-		if x.by != nil && how&FlagAlpha == 0 {
-			var ok bool
-			x.weight, ok = parseWeight(x.by)
-			numbers = numbers && ok
+		if !x.by.missing() && how&FlagAlpha == 0 && numbers {
+			text := x.by.bytes(buffer)
+			if x.weight, numbers = parseWeight(text); x.by.paged != nil {
+				buffer = text
+			}
 		}
 	}
 	if !numbers {
@@ -238,14 +290,14 @@ func (ex *executor) arrange(all []sorted, how Flags, by []byte) bool {
 	// Stable: what has nothing to sort by comes first, in the order in which it was.
 	slices.SortStableFunc(all, func(a, b sorted) int {
 		switch {
-		case a.by == nil && b.by == nil:
+		case a.by.missing() && b.by.missing():
 			return 0
-		case a.by == nil:
+		case a.by.missing():
 			return -sign
-		case b.by == nil:
+		case b.by.missing():
 			return sign
 		}
-		return sign * bytes.Compare(a.by, b.by)
+		return sign * a.by.compare(b.by)
 	})
 	return true
 }
@@ -265,31 +317,31 @@ func parseWeight(b []byte) (collection.Score, bool) {
 //	#            the element
 //	a_*          the string of the key with the element in place of the star
 //	a_*->field   the field of the hash there
-func (ex *executor) lookup(pattern, element []byte) (value []byte, ok bool) {
+//
+// key is scratch.
+func (ex *executor) lookup(pattern, element []byte, key *[]byte) (value sortValue) {
 	if string(pattern) == "#" {
-		return element, true
+		return sortValue{flat: element}
 	}
 	before, behind, ok := bytes.Cut(pattern, []byte("*"))
 	if !ok {
-		return nil, false
+		return value
 	}
 	name, field, isHash := bytes.Cut(behind, []byte("->"))
 	if isHash = isHash && len(field) > 0; !isHash {
 		name = behind
 	}
-	it, live := ex.findCounted(slices.Concat(before, element, name))
-	switch {
+	*key = append(append(append((*key)[:0], before...), element...), name...)
+	switch it, live := ex.findCounted(*key); {
 	case !live:
-		return nil, false
 	case isHash && it.Kind() == collection.KindHash:
-		value, ok = it.Dict().Get(field)
+		if b, there := it.Dict().Get(field); there {
+			value.flat = given(b)
+		}
+	case !isHash && it.Paged():
+		value.paged = it.Long()
 	case !isHash && it.Kind() == collection.KindString:
-		value = it.Value()
-	default:
-		return nil, false
+		value.flat = it.Value()
 	}
-	if !ok {
-		return nil, false
-	}
-	return given(value), true
+	return value
 }

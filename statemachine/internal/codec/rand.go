@@ -26,6 +26,16 @@ func (r *Rand) Indexes(n int, count int64, f func(i int)) {
 		for i := range n {
 			f(i)
 		}
+	case count >= int64(n/128): // Floyd's, with a bitmap where that is smaller than a map
+		taken := make([]uint8, n/8+1)
+		for top := n - int(count); top < n; top++ {
+			i := r.Below(top + 1)
+			if taken[i/8]>>(i%8)&1 != 0 {
+				i = top
+			}
+			taken[i/8] |= 1 << (i % 8)
+			f(i)
+		}
 	default: // Floyd's
 		taken := make(map[int]struct{}, count)
 		for top := n - int(count); top < n; top++ {
