@@ -17,7 +17,7 @@ func limitsTable() string {
 	var b strings.Builder
 	b.WriteString("| Limit | Setting | Default | When exceeded |\n|---|---|---|---|\n")
 	for _, r := range [][4]string{
-		{"key", "`limits.key_bytes`, `key-bytes`", size(c.KeyBytes), refused},
+		{"key", "`limits.key_bytes`, `key-bytes`", size(c.KeyBytes) + ", 1 MiB", refused},
 		{"value or element", "`limits.value_bytes`, `value-bytes`", size(c.ValueBytes) + "; at most 512 MiB", refused},
 		{"request; a script's writes and reply", "`limits.command_bytes`", size(c.CommandBytes), refused},
 		{"arguments of a request, commands of a transaction", "`limits.command_bytes` / 48", "1,048,576 (the maximum; never below 65,536)", refused},
