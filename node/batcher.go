@@ -12,7 +12,8 @@ import (
 // their next request as soon as they get a reply. A leader that writes whenever its disk is idle therefore splits
 // its clients into groups that take turns, and each group pays for its own sync. So the leader holds new commands:
 //
-//  1. while the previous batch is not yet applied, if at least minClients requests are open;
+//  1. while the previous batch is not yet applied, if at least minClients requests are open. This ends after minCommitWait
+//     or two disk writes: a longer commit is waiting for the network, and holding would add half a round trip;
 //  2. after that, until the clients of that batch have sent their next write, if they did so promptly after recent batches;
 //  3. for writeSpacing after the previous write, if many clients mostly read: their writes arrive one by one.
 //
@@ -35,6 +36,7 @@ type batcher struct {
 	wroteTick uint64        // the same in ticks
 	heldBytes int           // of the commands that were proposed since
 	batchTime time.Duration // moving average of sample.took
+	diskTime  time.Duration // moving average of the time that a disk write takes
 
 	// Rule 2.
 	sample sample
@@ -51,6 +53,8 @@ const (
 	minClients = 8
 	// maxHeldBytes is a batch large enough to be written at once. 32 KiB is too little for pipelines.
 	maxHeldBytes = 256 << 10
+	// minCommitWait is how long rule 1 holds at least. It covers a commit on a fast disk and a local network.
+	minCommitWait = 3 * time.Millisecond
 	// maxHoldTime caps the part of the timeout that depends on the batch time.
 	maxHoldTime = 500 * time.Millisecond
 
@@ -109,7 +113,7 @@ func (r *Replica) holdsBatch() bool {
 // holds reports whether a leader should hold new commands.
 func (b *batcher) holds(l batchLoad) bool {
 	waited := l.now - b.wroteAt
-	unapplied := l.applied < b.last && l.open >= minClients
+	unapplied := l.applied < b.last && l.open >= minClients && waited < max(minCommitWait, 2*b.diskTime)
 	returning := b.awaitsClients(l.now)
 	// Waiting enlarges the batch only if readers have begun to write, and most of them have not yet.
 	mostlyReads := waited < writeSpacing && b.mixedWrites >= 2 && b.readers >= max(manyReaders, l.writes)
@@ -160,6 +164,9 @@ func (b *batcher) onDiskWrite(now time.Duration, tick uint64, entries []raft.Ent
 		b.sample = sample{number: b.sample.number + 1, active: true, last: b.last, began: now}
 	}
 }
+
+// onWrote records how long a disk write took.
+func (b *batcher) onWrote(took time.Duration) { b.diskTime += (took - b.diskTime) / 8 }
 
 // onApplied records that all entries up to index are applied and answered.
 func (b *batcher) onApplied(now time.Duration, index raft.Index) {

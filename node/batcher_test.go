@@ -203,9 +203,9 @@ func TestLargeBatchesAwaitNobody(t *testing.T) {
 	}
 }
 
-// Where batches take long, since the other nodes are far, commands wait as long as one
+// Where batches take long, since the disks are slow, commands wait as long as one
 // usually takes, whatever number of ticks that is, and not much longer.
-func TestBatchesOfFarNodesAreWaitedFor(t *testing.T) {
+func TestBatchesOfSlowDisksAreWaitedFor(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	h := c.elect(1)
 	const took = 50 * time.Millisecond
@@ -237,6 +237,7 @@ func TestBatchesOfFarNodesAreWaitedFor(t *testing.T) {
 		c.tick(2) // a heartbeat is answered
 	}
 	h.r.now += took // nobody is awaited any more
+	h.r.batcher.diskTime = took
 	c.cut = far
 	send(ks[:minClients])
 	before := h.r.metrics.Writes.Load()
@@ -286,5 +287,19 @@ func TestWritesWaitAmongManyReaders(t *testing.T) {
 				t.Errorf("%d writes still wait after %v", h.r.writes, writeSpacing)
 			}
 		})
+	}
+}
+
+// Between distant nodes, a write that waits for the previous commit would take half a round trip longer.
+func TestHoldForACommitEndsAfterTwoDiskWrites(t *testing.T) {
+	for disk, want := range map[time.Duration]time.Duration{time.Millisecond / 2: minCommitWait, 15 * time.Millisecond: 30 * time.Millisecond} {
+		var b batcher
+		for range 100 {
+			b.onWrote(disk)
+		}
+		b.onDiskWrite(0, 0, []raft.Entry{{EntryID: raft.EntryID{Index: 1}}}, 100, true)
+		if before, after := b.holds(batchLoad{now: want * 9 / 10, open: minClients}), b.holds(batchLoad{now: want, open: minClients}); !before || after {
+			t.Errorf("with disk writes of %v: holds %t shortly before %v, and %t then", disk, before, want, after)
+		}
 	}
 }

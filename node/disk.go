@@ -35,6 +35,7 @@ func (r *Replica) onWrote(ev Wrote) {
 	r.wrote = max(r.wrote, ev.Seq)
 	r.metrics.WriteNanos.Add(uint64(max(ev.Took, 0)))
 	r.metrics.WriteTime.Observe(ev.Took, 1)
+	r.batcher.onWrote(ev.Took)
 	r.core.Wrote(ev.Seq)
 }
 
