@@ -79,6 +79,13 @@ func (c Content) WithSum() Content {
 	return Content{Large: p}
 }
 
+// At returns the same string at another address: whole must be a copy of it. The string must not be in pages.
+func (p *LongString) At(whole []byte) *LongString {
+	moved := *p
+	moved.whole = whole
+	return &moved
+}
+
 // long returns a new version of the string.
 func (c Content) long() *LongString {
 	if c.Large == nil {

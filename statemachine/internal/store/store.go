@@ -25,6 +25,8 @@ type Store struct {
 
 	spareContent *collection.Content // saves Edit an allocation; may be nil
 
+	defrag defrag
+
 	journal  journal
 	below    *Store                     // nil unless this is an overlay
 	deferred map[*Item]*DeferredRemoval // nil unless StartDeferring was called
