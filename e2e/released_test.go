@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/selftest"
@@ -107,5 +108,44 @@ func TestDirectoryThatCrashesTheReleaseOpens(t *testing.T) {
 	startAll(t, c)
 	if length, done := do(t, n, "XLEN", "events"), do(t, n, "GET", "done"); length != "12000" || done != "1" {
 		t.Errorf("%s entries, done = %q", length, done)
+	}
+}
+
+// d69405c delivers a whole stream without a charge, and is killed for memory then and at each start. That entry must
+// replay with its old result, so the cure is more memory, as docs/memory.md says.
+func TestDirectoryThatExhaustsTheReleaseOpensWithMoreMemory(t *testing.T) {
+	testenv.FullOnly(t)
+	parallel(t)
+	wrap, resize := inResizableCgroups(t, 1, 128<<20)
+	c := start(t, selftest.Options{Voters: 1, Bin: testenv.Release(t, "d69405c"), YAML: patient, Wrap: wrap})
+	settle(t, c)
+	n := c.Nodes[0]
+	const entries = 1_000_000
+	for range entries / 10_000 {
+		do(t, n, "EVAL", "for i = 1, 10000 do redis.call('XADD', 'events', '*', 'f', '') end", "0")
+	}
+	do(t, n, "XGROUP", "CREATE", "events", "workers", "0")
+	if _, _, err := connTo(t, n).Do(time.Minute, "XREADGROUP", "GROUP", "workers", "w", "STREAMS", "events", ">"); err == nil {
+		t.Fatal("the release delivered the stream")
+	}
+	const killed = -1
+	if err := n.Ends(deadline(t), killed); err != nil {
+		t.Fatal(err)
+	}
+	ends(t, n, killed, "")
+
+	resize(2 << 30)
+	c.Bin = binary
+	startAll(t, c)
+	if got := do(t, n, "EVAL", "return redis.call('XPENDING', 'events', 'workers')[1]", "0"); got != fmt.Sprint(entries) {
+		t.Errorf("%s entries are pending, want %d", got, entries)
+	}
+	do(t, n, "XGROUP", "DESTROY", "events", "workers")
+	do(t, n, "RAFT", "SNAPSHOT")
+	n.Kill()
+	resize(128 << 20)
+	startAll(t, c)
+	if got := do(t, n, "XLEN", "events"); got != fmt.Sprint(entries) {
+		t.Errorf("%s entries with the old memory, want %d", got, entries)
 	}
 }
