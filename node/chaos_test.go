@@ -70,8 +70,8 @@ func newChaos(t *testing.T, seed uint64) *chaos {
 		cfg.ApplyBytes = []int{1, 1 << 20}[rng.IntN(2)]
 		cfg.SnapshotEntries = []int{0, 20}[rng.IntN(2)]
 		cfg.Raft.Seed += seed
-		if seed%3 == 0 {
-			cfg.Tags = testTags(1)
+		if seed%3 != 1 {
+			cfg.Tags, cfg.CarriedReadsLevel = testTags(1), 1
 		}
 	})
 	return w

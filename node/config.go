@@ -71,6 +71,10 @@ type Config struct {
 	// those reports. 0: never.
 	HealthLevel uint32
 
+	// CarriedReadsLevel is the level from which a follower forwards the writes of a pipeline together, even if there
+	// are reads between them. It requires Tags. 0: never.
+	CarriedReadsLevel uint32
+
 	// LongLogLevel is the level from which applied entries leave memory, and the log may grow as large as the
 	// state. It requires a Store that is a LogReader. 0: never.
 	LongLogLevel uint32

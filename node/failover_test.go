@@ -25,7 +25,7 @@ func (testTags) Split(data []byte) (tag, cmd []byte) {
 
 // taggedCluster returns three nodes with tags and scripts, led by node 1, and a client of node 2.
 func taggedCluster(t *testing.T) (*cluster, *client) {
-	c := withScripts(newCluster(t, 3, func(cfg *Config) { cfg.Tags = testTags(1) }))
+	c := withScripts(newCluster(t, 3, func(cfg *Config) { cfg.Tags, cfg.CarriedReadsLevel = testTags(1), 1 }))
 	c.elect(1)
 	return c, c.host(2).client()
 }
@@ -55,6 +55,8 @@ func TestFailoverAtEveryStep(t *testing.T) {
 		"a|b|c":               "ok a|ok b|ok c",
 		"a|r|b|r":             "ok a|a|ok b|a,b",
 		"r|a|s|b":             "|ok a|a|ok b",
+		"a|r|s|look|r|b|c|r":  "ok a|a|a|a|a|ok b|ok c|a,b,c",
+		"a|r|look|r":          "ok a|a|a|a",
 		"look|a":              "|ok a",
 		"a|add x|look|b|look": "ok a|ok x@1|a,x@1|ok b|a,x@1,b",
 		"look|add x|look|r|b": "|ok x@0|x@0|x@0|ok b",

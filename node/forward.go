@@ -14,6 +14,7 @@ import (
 //
 //	packet   = version kind boot(8, big endian) item...
 //	forward  : term, item = id count (length bytes)...
+//	mixedForward : a forward whose sender has reads that wait for its commit, see carried.go
 //	replies  :       item = id count (outcome reason index length bytes)...
 //	readAsk  :       item = id
 //	vouchedAsk : term, item = id
@@ -37,11 +38,12 @@ const (
 	packetReadTell packetKind = 4
 	packetReport   packetKind = 5
 	// 6 and 7 belong to server/peers.
-	packetProbe      packetKind = 8
-	packetProbeReply packetKind = 9
-	packetVouchedAsk packetKind = 10
-	packetClock      packetKind = 12
-	packetHealth     packetKind = 13
+	packetProbe        packetKind = 8
+	packetProbeReply   packetKind = 9
+	packetVouchedAsk   packetKind = 10
+	packetClock        packetKind = 12
+	packetHealth       packetKind = 13
+	packetMixedForward packetKind = 14
 )
 
 // Bounds of decoding. They are constants of the format.
@@ -236,7 +238,7 @@ func refusalOf(from raft.NodeID, b []byte) (f Refusal, ok bool) {
 	f.To = from
 	f.kind, f.boot = d.header()
 	switch f.kind {
-	case packetForward:
+	case packetForward, packetMixedForward:
 		d.uvarint() // term
 		for d.more() {
 			id, n := d.uvarint(), d.count(1)

@@ -43,6 +43,9 @@ type forward struct {
 	ops      []op
 	settled  int // ops with a known outcome, by reply or by tag: always a prefix
 
+	reads []carriedRead // of the writes that are not settled, in order
+	group uint64        // of those reads at the applier; 0 before the first
+
 	tagged bool
 	lost   bool       // its connection broke: the leader may have restarted and forgotten it
 	sentAt uint64     // tick
@@ -81,10 +84,10 @@ func (f *forwards) dropSettled() {
 	f.sent = slices.DeleteFunc(f.sent, func(w *forward) bool { return w.settled == len(w.ops) })
 }
 
-// startForward sends the run of writes at the front of a lane to the leader.
+// startForward sends the writes at the front of a lane to the leader, up to a read that it cannot carry.
 func (r *Replica) startForward(c *Conn, want mode) bool {
 	l := &c.lane
-	if l.writes > 0 {
+	if l.open() > 0 {
 		return false // the next forward goes when this one has ended
 	}
 	if r.awaitsTags() {
@@ -98,6 +101,7 @@ func (r *Replica) startForward(c *Conn, want mode) bool {
 	f.tagged, f.sentAt = r.tagging(), r.tick
 	r.fwd.nextID++
 	l.mode = want
+	carries := r.carriesReads(l)
 	for bytes := 0; l.waiting.len() > 0 && len(f.ops) < r.cfg.MaxForwards; {
 		next := l.waiting.at(0)
 		bytes += len(next.req.Data)
@@ -111,6 +115,9 @@ func (r *Replica) startForward(c *Conn, want mode) bool {
 		// One deadline for all: the earliest.
 		f.deadline = min(f.deadline, o.deadline)
 		f.ops = append(f.ops, o)
+		if carries {
+			r.carryReads(l, f)
+		}
 	}
 	r.fwd.fresh = append(r.fwd.fresh, f)
 	r.metrics.Forwarded.Add(uint64(len(f.ops)))
@@ -147,6 +154,9 @@ func (r *Replica) sendPackets() {
 		for n < len(f.fresh) && f.fresh[n].to == first.to && f.fresh[n].term == first.term && bytes < r.cfg.MaxForwardBytes {
 			w := f.fresh[n]
 			w.token = f.token
+			if len(w.reads) > 0 {
+				b[1] = byte(packetMixedForward)
+			}
 			b = appendForward(b, w.id, len(w.ops))
 			for i := range w.ops {
 				b = r.appendForwarded(b, w, i)
@@ -196,14 +206,14 @@ func (r *Replica) askPacket(id uint64) []byte {
 // endForward ends the unsettled writes of a forward as not applied.
 func (r *Replica) endForward(f *forward, err error) {
 	for i := f.settled; i < len(f.ops); i++ {
-		r.refuse(&f.ops[i], err)
+		r.refuseForwarded(f, i, err)
 	}
 }
 
 // abandonForward ends the unsettled writes of a forward as unknown.
 func (r *Replica) abandonForward(f *forward, err error) {
 	for i := f.settled; i < len(f.ops); i++ {
-		r.unknown(&f.ops[i], err)
+		r.abandonForwarded(f, i, err)
 	}
 }
 
@@ -316,16 +326,18 @@ func (r *Replica) onReplies(from raft.NodeID, d *packetReader) {
 			if f.tagged && p.Outcome == Unknown || f.lost && p.Outcome == NotApplied {
 				break // the log will tell
 			}
-			r.answerForwarded(&f.ops[f.settled], p)
+			r.answerForwarded(f, f.settled, p)
 			f.settled++
 		}
 	}
 	r.fwd.dropSettled()
 }
 
-func (r *Replica) answerForwarded(o *op, p Reply) {
+func (r *Replica) answerForwarded(f *forward, position int, p Reply) {
 	switch p.Outcome {
 	case Applied:
+		o := &f.ops[position]
+		r.queueCarried(f, position, p.Index, p.Index < r.handed)
 		p.Slot = o.req.Slot
 		r.reply(o.conn, p)
 		r.settled(o, p.Index)
@@ -334,9 +346,9 @@ func (r *Replica) answerForwarded(o *op, p Reply) {
 		if errors.As(p.Err, &other) {
 			p.Err = &raft.NotLeaderError{Leader: r.soft.Leader}
 		}
-		r.refuse(o, p.Err)
+		r.refuseForwarded(f, position, p.Err)
 	default:
-		r.unknown(o, p.Err)
+		r.abandonForwarded(f, position, p.Err)
 	}
 }
 

@@ -18,6 +18,11 @@ func (r *Replica) onCommitted(entries []raft.Entry) {
 	assert(len(r.job.entries) == 0, "committed entries for a job that has some")
 	r.job.entries = append(r.job.entries, entries...) // a copy: a slow job must not keep a compacted block of the log in memory
 	r.job.tickets = r.tickets.settle(entries, r.job.tickets, r.endTicket)
+	for i := range r.job.tickets {
+		if o := &r.job.tickets[i].op; o.served != nil && o.k == len(o.served.replies)-1 {
+			r.sendCommit(o.served)
+		}
+	}
 	r.claimTagged(entries)
 	r.closeForwards()
 	r.judgeGroups(entries)

@@ -357,8 +357,17 @@ func (r *Replica) unseal(c *Conn) {
 		r.pause(c, first.err)
 		return
 	}
+	var reads []op // carried by refused writes: they run without those
 	for _, o := range failed {
+		if o.req.Kind != Write && errors.Is(o.err, ErrEarlier) && o.seq > settled && !broken && !r.closing {
+			reads = append(reads, o)
+			continue
+		}
 		r.answer(c, o.req.Slot, NotApplied, o.err)
+	}
+	for _, o := range slices.Backward(reads) {
+		o.err = nil
+		r.putBack(l, o)
 	}
 	if !broken {
 		r.failWrites(c, ErrEarlier, ErrEarlier)

@@ -201,8 +201,8 @@ func (r *Replica) onPacket(ev Packet) {
 	d := packetReader{b: ev.Bytes}
 	kind, boot := d.header()
 	switch kind {
-	case packetForward:
-		r.onForward(ev, boot, &d)
+	case packetForward, packetMixedForward:
+		r.onForward(ev, boot, kind == packetMixedForward, &d)
 	case packetReadAsk:
 		r.onReadAsk(ev, boot, 0, &d)
 	case packetVouchedAsk:

@@ -44,6 +44,8 @@ type served struct {
 	left    int
 	replies []Reply
 
+	carriesReads bool // at its origin, see carried.go
+
 	cmds [][]byte
 	next int // of them: the first that is neither proposed nor a script that waits
 
@@ -141,7 +143,7 @@ func (r *Replica) refuseForward(from raft.NodeID, boot, id uint64, n int, err er
 }
 
 // onForward proposes the commands of another node's clients.
-func (r *Replica) onForward(ev Packet, boot uint64, d *packetReader) {
+func (r *Replica) onForward(ev Packet, boot uint64, carriesReads bool, d *packetReader) {
 	term := raft.Term(d.uvarint())
 	for d.more() {
 		id, n := d.uvarint(), d.count(1)
@@ -168,7 +170,7 @@ func (r *Replica) onForward(ev Packet, boot uint64, d *packetReader) {
 		default:
 			r.serve.open += n
 			r.batcher.onForward()
-			f := &served{forwardID: forwardID{ev.From, boot, id}, term: term, left: n, replies: make([]Reply, n), cmds: cmds}
+			f := &served{forwardID: forwardID{ev.From, boot, id}, term: term, left: n, replies: make([]Reply, n), cmds: cmds, carriesReads: carriesReads}
 			f.tagged = n > 0 && len(r.untagged(cmds[0])) < len(cmds[0])
 			r.serve.active[f.forwardID] = true
 			if r.gate.closed && !r.forwardJoinsScripts(f) {
@@ -267,6 +269,7 @@ func (r *Replica) servedOne(o *op, p Reply) {
 	if f.left == 0 {
 		delete(r.serve.active, f.forwardID)
 		r.serve.answer(f)
+		r.sendCommit(f) // if its last command has no entry
 		if p.Outcome == Applied {
 			r.batcher.onForwardReply(p.Index)
 		}

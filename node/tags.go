@@ -102,6 +102,7 @@ func (r *Replica) claimTagged(entries []raft.Entry) {
 			f.gap = true
 		default:
 			r.job.tickets = append(r.job.tickets, Ticket{id: e.EntryID, op: f.ops[position]})
+			r.queueCarried(f, f.settled, e.Index, false)
 			f.settled++
 		}
 	}

@@ -240,6 +240,7 @@ func (h *host) nodeConfig() node.Config {
 		c.Scripts = scripter{h}
 	}
 	c.Tags, c.CancelWaits = statemachine.Tags{}, w.cancelWaits
+	c.CarriedReadsLevel = statemachine.CarriedReadsLevel
 	if p.failover {
 		c.SnapshotBytes = 0
 	}

@@ -4,6 +4,9 @@ package statemachine
 // opcode but is not an operation, so a tag is unknown anywhere but at the start of an entry.
 const tagMarker = 14
 
+// CarriedReadsLevel allows forwards of tagged writes that have reads between them, a packet that older binaries reject.
+const CarriedReadsLevel = 7
+
 // Tags encodes the tags by which a node recognizes its forwarded writes in the log. A tag is opaque here and never
 // affects the state. Tags implements node.Tagger.
 type Tags struct{}

@@ -55,4 +55,16 @@ var failoverMutants = []mutant{
 	{"a long pipeline times out", "a pipeline that makes progress is not refused", "node/conn.go", []edit{
 		{"max(o.deadline, l.renewed)", "o.deadline"},
 	}, []string{"node TestProgressingPipelineDoesNotTimeOut"}},
+	{"a carried read is evaluated late", "a read sees none of its connection's later writes", "node/tags.go", []edit{
+		{"f.settled, e.Index, false)", "f.settled, r.handed, false)"},
+	}, []string{failoverSteps, "node TestOutcomesAreTrue", "sim TestReplicas"}},
+	{"a carried read is evaluated early", "a read sees its connection's earlier writes", "node/carried.go", []edit{
+		{"op.read(index, f.group)", "op.read(index-1, f.group)"},
+	}, []string{failoverSteps, "node TestOutcomesAreTrue", "sim TestReplicas"}},
+	{"a carried read survives a snapshot", "a read sees none of its connection's later writes", "node/carried.go", []edit{
+		{"if passed && !last {", "if false {"},
+	}, []string{"node TestSnapshotNeverShowsACarriedReadALaterWrite"}},
+	{"a silent node keeps its waits", "a silent node takes no elements", "node/silence.go", []edit{
+		{"o.silent = r.tick-o.heardAt >= r.elections(1)", "o.silent = false"},
+	}, []string{"node TestWaitsOfASilentNodeAreCancelledOnce", "sim TestSilentNodesTakeNoElements"}},
 }

@@ -77,7 +77,7 @@ var nodeMutants = []mutant{
 		{"			r.refuseRest(f, err)\n			return\n", "			f.next++\n			r.servedOne(&op{served: f, k: f.next - 1}, Reply{Outcome: NotApplied, Err: err})\n			continue\n"},
 	}, []string{"node TestForwardIsCutAtItsFirstRefusal"}},
 	{"forwards overtake each other", "a connection has one forward under way at most", "node/forwarding.go", []edit{
-		{"	if l.writes > 0 {\n		return false // the next forward goes when this one has ended\n	}\n", ""},
+		{"	if l.open() > 0 {\n		return false // the next forward goes when this one has ended\n	}\n", ""},
 	}, []string{"node TestLostLinkIsUnknown"}},
 	{"an answer to an earlier boot counts", "an answer to an earlier boot means nothing to the present one", "node/replica.go", []edit{
 		{"	case packetReplies:\n		if boot == r.fwd.boot {", "	case packetReplies:\n		if boot != 0 {"},

@@ -88,6 +88,8 @@ func cells(s *system, has func(string) bool, cls []int) []cell {
 	if has("follower") && s.Forwards {
 		add("write at follower", 64, atFollower(none))
 		add("linget at follower", 64, atFollower(func(c *load.Config) { c.ReadPct = 100 }))
+		add("mix50", 1, sharedConnection)
+		add("mix50 at follower", 1, atFollower(sharedConnection))
 		if s.Scripts {
 			add("eval at follower", 64, atFollower(getSet))
 		}
@@ -112,6 +114,9 @@ func sustained(valueLen, keys, firstKey int) func(*load.Config) {
 func script(source string) func(*load.Config) {
 	return func(c *load.Config) { c.Writes = [][]string{{"EVAL", source, "1", "KEY", "VALUE"}} }
 }
+
+// sharedConnection is the load of 64 callers that share a connection, as with ioredis or Lettuce. Half of them write.
+func sharedConnection(c *load.Config) { c.Depth, c.ReadPct = 64, 50 }
 
 // atFollower sends a load to a follower instead of the leader.
 func atFollower(mod func(*load.Config)) func(*load.Config) {

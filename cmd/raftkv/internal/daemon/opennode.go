@@ -221,7 +221,7 @@ func (d *daemon) nodeConfig(boot uint64) node.Config {
 	nc.Frees, nc.Check = statemachine.Frees, statemachine.Check
 	nc.Needs, nc.PeerLevel = statemachine.Needs, d.transport.PeerLevel
 	nc.Level = func(n uint32) []byte { return statemachine.LevelCommand(nil, n) }
-	nc.HealthLevel = statemachine.AutoJoinLevel
+	nc.HealthLevel, nc.CarriedReadsLevel = statemachine.AutoJoinLevel, statemachine.CarriedReadsLevel
 	nc.ClockOffset = statemachine.ClockCommand
 	nc.Verify = statemachine.AppendCommand(nil, statemachine.Command{Op: statemachine.OpVerify})
 	nc.Raft = raft.Config{
