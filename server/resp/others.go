@@ -234,10 +234,23 @@ func (s *Server) adoptEvents(v []wire.Value) {
 	}
 }
 
-// learnEvents asks which notifications are switched on: this node may have been down
-// when they were.
+// FollowEvents exchanges notify-keyspace-events with the other nodes whenever one of them connects, until ctx ends.
+// The setting thus survives a rolling restart, and reaches a node that was cut off.
+func (s *Server) FollowEvents(ctx context.Context, connected <-chan struct{}) {
+	for {
+		select {
+		case <-connected:
+			s.learnEvents()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// learnEvents gives this node and all that can be reached the newer of their settings.
 func (s *Server) learnEvents() {
-	for _, v := range s.others("events") {
+	e := s.events.Load()
+	for _, v := range s.others("events", strconv.FormatInt(e.version, 10), e.String()) {
 		if len(v.Array) == 2 {
 			s.adoptEvents(v.Array)
 		}

@@ -93,6 +93,8 @@ type daemon struct {
 	all       sync.WaitGroup           // what serve started
 	stopping  chan struct{}            // closed by stop
 	backups   *schedule
+	// reconnected is signalled when a peer connects.
+	reconnected chan struct{}
 }
 
 // Run builds a node of its parts and runs it until ctx ends, or until
@@ -114,7 +116,7 @@ func RunOn(ctx context.Context, network transport.Network, version string, cfg c
 	d.pool.Limits = func() (soft, hard int64) {
 		return d.lastBudget().clientLimits(d.limit.memory().Used, d.pressure.high())
 	}
-	d.network = network
+	d.network, d.reconnected = network, make(chan struct{}, 1)
 	d.committed.Store(&raft.Configuration{})
 	d.limit, d.joiner = newDataLimit(d), newJoiner(d)
 	// Early, because /metrics is served from now on. It knows of nothing yet.

@@ -19,8 +19,12 @@ func (d *daemon) fitFrames(c config.Config) config.Config {
 	return c
 }
 
-// peerConnected applies the configuration again if the smallest frame has changed.
+// peerConnected signals reconnected, and applies the configuration again if the smallest frame has changed.
 func (d *daemon) peerConnected() {
+	select {
+	case d.reconnected <- struct{}{}:
+	default:
+	}
 	c := d.control
 	shortfall := int64(d.cfg.Peer.FrameBytes) - int64(d.transport.SmallestFrame())
 	if c.frameShortfall.Swap(shortfall) == shortfall {

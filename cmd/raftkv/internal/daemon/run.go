@@ -46,6 +46,7 @@ func (d *daemon) run(ctx, background context.Context, end func(), clients net.Li
 	d.serve("maintain the memory limit", func() error { d.limit.run(background); return nil })
 	d.serve("watch certificates", func() error { d.watchCertificates(background); return nil })
 	d.serve("follow members that move", func() error { d.followMoves(background); return nil })
+	d.serve("share notify-keyspace-events", func() error { d.clients.FollowEvents(background, d.reconnected); return nil })
 	d.serve("look at the counters", func() error { d.cluster.Run(background); return nil })
 	d.log.Info("serving", "clients", clients.Addr().String(), "peers", d.transport.Addr().String(), "http", d.http.Addr().String())
 	_, _ = systemd.SdNotify(false, systemd.SdNotifyReady) // without systemd nobody listens
