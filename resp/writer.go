@@ -2,8 +2,9 @@ package resp
 
 import (
 	"fmt"
-	"math"
 	"strconv"
+
+	"github.com/raftkv/raftkv/internal/floattext"
 )
 
 // Writer builds replies in memory, in the version that Proto says. The zero
@@ -143,23 +144,8 @@ func (w *Writer) Bool(v bool) {
 	}
 }
 
-// Double writes a number with a fraction: a bulk string in version 2.
-func (w *Writer) Double(v float64) {
-	var s string
-	switch {
-	case math.IsInf(v, 1):
-		s = "inf"
-	case math.IsInf(v, -1):
-		s = "-inf"
-	case math.IsNaN(v):
-		s = "nan"
-	case v != 0 && math.Abs(v) < 1<<53 && v == math.Trunc(v): // the same digits, much faster
-		s = strconv.FormatInt(int64(v), 10)
-	default:
-		s = strconv.FormatFloat(v, 'g', 17, 64)
-	}
-	w.Decimal(s)
-}
+// Double writes a float with the shortest digits that parse as v, as Redis 7.4 does: a bulk string in RESP2.
+func (w *Writer) Double(v float64) { w.Decimal(floattext.Format(v)) }
 
 // Decimal writes a double that is text already: a bulk string in version 2.
 func (w *Writer) Decimal(s string) {

@@ -92,16 +92,16 @@ func (m *model) unwait(prefix string) int64 {
 
 // serve is called behind each entry.
 func (m *model) serve(t moment) {
+	m.serving = true
+	defer func() { m.serving = false }()
 	for ; len(m.changed) > 0; m.changed = m.changed[1:] {
 		for _, x := range slices.Clone(m.waits) {
 			if x.key != m.changed[0] {
 				continue
 			}
 			result := resNil()
-			if holds := m.find([]byte(x.key), t).holds(); holds == x.kind {
+			if m.find([]byte(x.key), t).holds() == x.kind || x.command.Op == statemachine.OpXReadGroup {
 				result, _ = m.run(t, &x.command, &statemachine.Result{})
-			} else if x.command.Op == statemachine.OpXReadGroup {
-				result = resError("UNBLOCKED the stream key no longer exists")
 			}
 			if result.Kind != statemachine.ResultNil {
 				m.waits = slices.DeleteFunc(m.waits, func(y asleep) bool { return x.id == y.id })

@@ -31,6 +31,7 @@ type model struct {
 	waits   []asleep
 	changed []string // keys, by this entry
 	told    []ended  // by this entry
+	serving bool
 }
 
 // version is what a key holds from an entry on.

@@ -236,12 +236,9 @@ func (m *model) claim(t moment, c *statemachine.Command, old version, got *state
 		}
 		kept = append(kept, p)
 	}
-	if g.pending = kept; len(taken) > 0 {
-		g.join(string(c.Args[2]))
-	}
-	if len(taken)+len(lost) > 0 {
-		m.write(c.Args[0], t, old, f)
-	}
+	g.pending = kept
+	g.join(string(c.Args[2]))
+	m.write(c.Args[0], t, old, f)
 	return resArray(resBytes(next.String()), resDrops(taken), resList(lost))
 }
 
@@ -279,6 +276,10 @@ func (m *model) xreadGroup(t moment, c *statemachine.Command) statemachine.Resul
 	if string(c.Args[3]) == ">" {
 		fresh := f.behind(g.last, c.Num)
 		if len(fresh) == 0 {
+			if !m.serving {
+				g.join(who)
+				m.write(key, t, old, f)
+			}
 			return resNil()
 		}
 		for i := range fresh {

@@ -96,11 +96,14 @@ func (ex *executor) xclaim(c *Command, it *item, dst []byte) []byte {
 		_, _, v := claimVerdict(it.Stream(), entries, &g, &x, ids[i], now)
 		changes = v != leaveIt
 	}
-	if !changes {
-		return appendArray(dst, 0)
-	}
 	if ex.admission.storing != nil && !ex.charge(claimGrowth(it.Stream(), &g, &x, c.Args[2], ids, now)) {
 		return appendError(dst, OutOfMemory)
+	}
+	if ex.st.level >= redis74Level {
+		ex.noteAttempt(it, c.Args[0], &g, c.Args[2])
+	}
+	if !changes {
+		return appendArray(dst, 0)
 	}
 	p, joined := ex.newPage(0), false
 	ex.editGroups(it, c.Args[0], "", func(s *stream.Stream) {
@@ -130,15 +133,14 @@ func (ex *executor) xclaim(c *Command, it *item, dst []byte) []byte {
 
 // claimGrowth returns what an XCLAIM adds: the consumer, and the entries that FORCE makes pending.
 func claimGrowth(s *stream.Stream, g *stream.Group, x *claim, consumer []byte, ids []stream.ID, now int64) (bytes int64) {
-	entries, join := s.Finder(), joinBytes(s, g, consumer)
-	if join == 0 && !x.force {
-		return 0
+	bytes = joinBytes(s, g, consumer)
+	if !x.force {
+		return bytes
 	}
+	entries := s.Finder()
 	for _, id := range ids {
-		if d, _, v := claimVerdict(s, entries, g, x, id, now); v == takeIt {
-			if bytes, join = bytes+join, 0; d.To == nil {
-				bytes += pendingBytes
-			}
+		if d, _, v := claimVerdict(s, entries, g, x, id, now); v == takeIt && d.To == nil {
+			bytes += pendingBytes
 		}
 	}
 	return bytes
@@ -147,7 +149,7 @@ func claimGrowth(s *stream.Stream, g *stream.Group, x *claim, consumer []byte, i
 // claimant is enlist, and tells whether it made a consumer now or before.
 func claimant(s *stream.Stream, g *stream.Group, name []byte, now int64, before bool) (x stream.Consumer, joined bool) {
 	_, there := s.Consumer(g, name)
-	return s.EnsureConsumer(g, name, now), before || !there
+	return s.EnsureConsumer(g, name, now, true), before || !there
 }
 
 // parseClaim reads min-idle-time, ids and options.
@@ -250,8 +252,11 @@ func (ex *executor) xautoClaim(c *Command, it *item, dst []byte) []byte {
 			return true
 		})
 	})
-	if len(taken) > 0 && !ex.charge(joinBytes(s, &g, c.Args[2])) {
+	if !ex.charge(joinBytes(s, &g, c.Args[2])) {
 		return appendError(dst, OutOfMemory)
+	}
+	if ex.st.level >= redis74Level {
+		ex.noteAttempt(it, c.Args[0], &g, c.Args[2])
 	}
 	if len(taken)+len(lost) > 0 {
 		event := ""
@@ -265,7 +270,7 @@ func (ex *executor) xautoClaim(c *Command, it *item, dst []byte) []byte {
 			if len(taken) == 0 {
 				return
 			}
-			to := s.EnsureConsumer(&g, c.Args[2], now)
+			to := s.EnsureConsumer(&g, c.Args[2], now, true)
 			for _, d := range taken {
 				claimEntry(s, &g, &x, d, to)
 			}

@@ -71,6 +71,9 @@ func (ex *executor) parsePayload(payload []byte) (v rdb.Value, fault string) {
 		return v, ErrorBadPayload
 	case v.State != nil:
 		convertConsumerTimes(v.State, ex.st.toLog)
+		if ex.st.level < redis74Level {
+			v.State.DropActiveTimes()
+		}
 	}
 	return v, ""
 }

@@ -48,6 +48,10 @@ func appendNoGroup(dst, key, name []byte) []byte {
 	return appendErrorf(dst, "NOGROUP No such consumer group '%s' for key name '%s'", text(name), text(key))
 }
 
+func appendNoGroupToRead(dst, key, name []byte) []byte {
+	return appendErrorf(dst, "NOGROUP No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option", text(key), text(name))
+}
+
 // text is a name as Redis puts it into errors: up to the first zero byte.
 func text(name []byte) string {
 	for i, b := range name {
@@ -152,7 +156,7 @@ func (ex *executor) groupJoin(c *Command, it *item, dst []byte) []byte {
 		if dst, bad := ex.elementTooLarge(it, c.Args[0], c.Args[2:], dst); bad {
 			return dst
 		}
-		ex.editGroups(it, c.Args[0], "xgroup-createconsumer", func(s *stream.Stream) { s.NewConsumer(&g, c.Args[2], ex.st.NowMillis()) })
+		ex.editGroups(it, c.Args[0], "xgroup-createconsumer", func(s *stream.Stream) { ex.st.seeConsumer(s, &g, c.Args[2], false) })
 		return appendInt(dst, 1)
 	})
 }
@@ -192,11 +196,16 @@ func (ex *executor) xreadGroup(c *Command, _ *item, dst []byte) []byte {
 			_, there = r.it.Stream().Group(name)
 		}
 		if !there {
-			return appendErrorf(dst, "NOGROUP No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option", text(r.key), text(name))
+			return appendNoGroupToRead(dst, r.key, name)
 		}
 		switch id := c.Args[2+n+i]; string(id) {
 		case "$":
-			return appendError(dst, "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.")
+			return appendMeaningless(dst, id)
+		case "+":
+			if ex.st.level < redis74Level {
+				return appendError(dst, errStreamID)
+			}
+			return appendMeaningless(dst, id)
 		case ">":
 			r.fresh = true
 		default:
@@ -214,13 +223,12 @@ func (ex *executor) xreadGroup(c *Command, _ *item, dst []byte) []byte {
 	for _, r := range all {
 		s := r.it.Stream()
 		g, _ := s.Group(name)
-		if r.fresh {
-			if !g.Last.Less(s.Last) {
-				continue
+		if r.fresh && !hasUnread(s, &g) {
+			// A blocked consumer was seen when it blocked. A change now would make its key ready again, without end.
+			if ex.st.level >= redis74Level && !ex.admission.serving && allowance.join(s, &g, who, 0) {
+				ex.noteAttempt(r.it, r.key, &g, who)
 			}
-			if newest, any := s.Edge(true); !any || !g.Last.Less(newest.ID) {
-				continue
-			}
+			continue
 		}
 		p := &page{count: c.Num, most: ex.maxReply() - len(parts)}
 		if p.most <= 0 {
@@ -242,10 +250,10 @@ func (ex *executor) xreadGroup(c *Command, _ *item, dst []byte) []byte {
 			ex.editGroups(r.it, r.key, event, func(s *stream.Stream) {
 				var x stream.Consumer
 				if member {
-					x = s.EnsureConsumer(&g, who, now)
+					x = ex.st.seeConsumer(s, &g, who, pending)
 				}
 				if r.fresh {
-					deliverNew(s, &g, x, p, now, pending)
+					ex.deliverNew(s, &g, x, p, pending)
 				} else {
 					deliverAgain(s, &g, x, p, now, r.after)
 				}
@@ -267,8 +275,36 @@ func (ex *executor) xreadGroup(c *Command, _ *item, dst []byte) []byte {
 	return joined(appendArray(dst, 2*found), parts)
 }
 
+func appendMeaningless(dst, id []byte) []byte {
+	return appendErrorf(dst, "ERR The %[1]s ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, "+
+		"or use the > ID to get new messages. The %[1]s ID would just return an empty result set.", id)
+}
+
+// hasUnread reports whether a stream has entries that were not delivered to a group.
+func hasUnread(s *stream.Stream, g *stream.Group) bool {
+	if !g.Last.Less(s.Last) {
+		return false
+	}
+	newest, any := s.Edge(true)
+	return any && g.Last.Less(newest.ID)
+}
+
+// seeConsumer records an attempt to read or claim, which is active if it makes an entry pending. It creates a missing consumer.
+func (s *state) seeConsumer(x *stream.Stream, g *stream.Group, name []byte, active bool) stream.Consumer {
+	return x.EnsureConsumer(g, name, s.NowMillis(), active || s.level < redis74Level)
+}
+
+// noteAttempt records a read or claim before it has got anything.
+func (ex *executor) noteAttempt(it *item, key []byte, g *stream.Group, name []byte) {
+	event := ""
+	if _, there := it.Stream().Consumer(g, name); !there {
+		event = "xgroup-createconsumer"
+	}
+	ex.editGroups(it, key, event, func(s *stream.Stream) { ex.st.seeConsumer(s, g, name, false) })
+}
+
 // deliverNew gives a consumer what the group didn't see yet.
-func deliverNew(s *stream.Stream, g *stream.Group, x stream.Consumer, p *page, now int64, pending bool) {
+func (ex *executor) deliverNew(s *stream.Stream, g *stream.Group, x stream.Consumer, p *page, pending bool) {
 	from, _ := g.Last.Next()
 	var ids []stream.ID
 	p.fill(func() {
@@ -281,14 +317,13 @@ func deliverNew(s *stream.Stream, g *stream.Group, x stream.Consumer, p *page, n
 			return more
 		})
 	})
-	first := s.FirstID()
+	first, now := s.FirstID(), ex.st.NowMillis()
 	for _, id := range ids {
-		if g.Read != -1 && !s.Holes(first, id) {
-			g.Read++
-		} else if s.Added != 0 {
-			g.Read = s.Rank(first, id)
+		if ex.st.level >= redis74Level {
+			s.Advance(g, first, id)
+		} else {
+			s.AdvanceAsRedis70(g, first, id)
 		}
-		g.Last = id
 	}
 	s.SetGroup(*g)
 	for _, id := range ids {

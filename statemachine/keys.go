@@ -198,6 +198,8 @@ func (ex *executor) encoding(_ *Command, it *item, dst []byte) []byte {
 	switch {
 	case it == nil:
 		return appendNil(dst)
+	case ex.st.level >= redis74Level && fitsListpack(it):
+		return appendBytes(dst, it.Kind().String()+" listpack")
 	case it.Kind() != collection.KindString:
 		return appendBytes(dst, it.Kind().String()+" "+collectionEncoding(it))
 	case it.Paged():
@@ -215,6 +217,22 @@ func encoding(value []byte) string {
 		return "embstr"
 	}
 	return "raw"
+}
+
+// fitsListpack reports whether a list or a set is within Redis 7.4's default limits for a listpack.
+func fitsListpack(it *item) bool {
+	const listBytes, members, memberBytes = 8 << 10, 128, 64
+	if it.Kind() == collection.KindList {
+		return it.Size() <= listBytes
+	}
+	fits := it.Kind() == collection.KindSet && !it.Set().Ints() && it.Set().Len() <= members
+	if fits {
+		it.Set().Each(func(name, _ []byte) bool {
+			fits = len(name) <= memberBytes
+			return fits
+		})
+	}
+	return fits
 }
 
 // collectionEncoding returns the encoding that Redis uses for such a collection.

@@ -59,6 +59,8 @@ const (
 	LuaServerLevel = 6
 
 	manyScriptsLevel = 6 // only memory bounds the scripts of SCRIPT LOAD
+
+	redis74Level = 7 // ZSCAN, OBJECT ENCODING and consumer groups behave as in Redis 7.4 instead of 7.0
 )
 
 func init() {

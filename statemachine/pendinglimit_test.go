@@ -101,7 +101,7 @@ func TestConsumersDrainANodeAboveItsHardLimit(t *testing.T) {
 				r.expectPrefix(cmd(OpXClaim, "events", "g", "bob", "0", id, "FORCE"), `[["`+id)
 				r.expectPrefix(cmd(OpXAutoClaim, "events", "g", "ann", "0").seq(5), `["0-0" [["`+id)
 				r.expectPrefix(cmd(OpXAck, "events", "g", id), "1")
-				r.expectPrefix(cmd(OpXAutoClaim, "events", "g", "new", "0").seq(5), `["0-0" [] []]`)
+				r.expectPrefix(cmd(OpXAutoClaim, "events", "g", "bob", "0").seq(5), `["0-0" [] []]`)
 			}
 			used := r.m.Memory().Used
 			if got := read(r, cmd(OpXReadGroup, "g", "new", "events", ">").with(7, FlagNoAck)); strings.Count(got, "user") != 7 || r.m.Memory().Used > used+1000 {

@@ -18,6 +18,8 @@ func (ex *executor) xsetID(c *Command, it *item, dst []byte) []byte {
 		return appendError(dst, errStreamID)
 	case it == nil:
 		return appendError(dst, errNoKey)
+	case ex.st.level >= redis74Level && last.Less(it.Stream().Removed):
+		return appendError(dst, "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
 	}
 	if it.Stream().Length > 0 {
 		if it.Stream().HasAbove(last) {
@@ -148,7 +150,7 @@ func (i *groupsInfo) group(g *stream.Group) {
 	i.name("name")
 	i.b = appendBytes(i.b, g.Name)
 	i.id("last-delivered-id", g.Last)
-	i.progress(i.of, g)
+	i.progress(i.of, g, i.st.level)
 	left := i.pending(g.Pending)
 	i.of.Deliveries(g, stream.MinID, func(d stream.Delivery) bool {
 		i.b = appendBytes(appendID(appendArray(i.b, 4), d.ID), d.To.Consumer)
@@ -162,10 +164,9 @@ func (i *groupsInfo) group(g *stream.Group) {
 		if !i.more() {
 			return
 		}
-		i.b = appendArray(i.b, 8)
-		i.name("name")
-		i.b = appendBytes(i.b, x.Name)
+		i.consumer(x.Name, 4, i.st.level)
 		i.int("seen-time", i.st.toWall(x.Seen))
+		i.activity("active-time", &x, i.st.toWall(x.Seen)-x.ActiveAgo, i.st.level)
 		left := i.pending(x.Pending)
 		i.of.DeliveriesTo(&x, stream.MinID, func(d stream.Delivery) bool {
 			i.b = appendInt(appendInt(appendID(appendArray(i.b, 3), d.ID), i.st.toWall(d.At)), d.Times)
@@ -175,8 +176,28 @@ func (i *groupsInfo) group(g *stream.Group) {
 	}
 }
 
+// consumer begins a consumer with so many fields, not counting the one that activity writes.
+func (i *info) consumer(name string, fields int, level uint32) {
+	if level >= redis74Level {
+		fields++
+	}
+	i.b = appendArray(i.b, 2*fields)
+	i.name("name")
+	i.b = appendBytes(i.b, name)
+}
+
+// activity writes when a consumer was last active, or -1 if it never was.
+func (i *info) activity(name string, x *stream.Consumer, millis int64, level uint32) {
+	if x.ActiveAgo == stream.NeverActive {
+		millis = -1
+	}
+	if level >= redis74Level {
+		i.int(name, millis)
+	}
+}
+
 // progress is how far a group is: 4 values.
-func (i *info) progress(s *stream.Stream, g *stream.Group) {
+func (i *info) progress(s *stream.Stream, g *stream.Group, level uint32) {
 	i.name("entries-read")
 	if g.Read == -1 {
 		i.b = appendNil(i.b)
@@ -184,7 +205,11 @@ func (i *info) progress(s *stream.Stream, g *stream.Group) {
 		i.b = appendInt(i.b, g.Read)
 	}
 	i.name("lag")
-	if n, known := s.Lag(g); known {
+	lag := s.Lag
+	if level < redis74Level {
+		lag = s.LagAsRedis70
+	}
+	if n, known := lag(g); known {
 		i.b = appendInt(i.b, n)
 	} else {
 		i.b = appendNil(i.b)
@@ -204,7 +229,7 @@ func (ex *executor) xgroups(c *Command, it *item, dst []byte) []byte {
 		i.int("consumers", int64(g.Consumers))
 		i.int("pending", int64(g.Pending))
 		i.id("last-delivered-id", g.Last)
-		i.progress(s, &g)
+		i.progress(s, &g, ex.st.level)
 		return !ex.exceedsReply(len(i.b) - len(dst))
 	})
 	if ex.exceedsReply(len(i.b) - len(dst)) {
@@ -224,11 +249,10 @@ func (ex *executor) xconsumers(c *Command, it *item, dst []byte) []byte {
 	members, now := it.Stream().Members(&g), ex.clock(c.Args[2])
 	i := info{appendArray(dst, len(members))}
 	for _, x := range members {
-		i.b = appendArray(i.b, 6)
-		i.name("name")
-		i.b = appendBytes(i.b, x.Name)
+		i.consumer(x.Name, 3, ex.st.level)
 		i.int("pending", int64(x.Pending))
 		i.int("idle", max(now-x.Seen, 0))
+		i.activity("inactive", &x, max(now-x.Seen+x.ActiveAgo, 0), ex.st.level)
 		if ex.exceedsReply(len(i.b) - len(dst)) {
 			return ex.refuseReply(c, dst)
 		}

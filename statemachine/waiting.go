@@ -384,8 +384,8 @@ func (m *Machine) attempt(w *wait, key string, it *item, live bool) (result []by
 		c.Args = rule.narrow(&c, []byte(key))
 		m.steps = 0
 		return m.dispatch(&c, nil)
-	case rule.keyGone != "":
-		return appendError(nil, rule.keyGone)
+	case rule.keyGone != nil:
+		return rule.keyGone(m.st, &c, key, live)
 	}
 	return nil
 }
@@ -406,9 +406,11 @@ type waitRule struct {
 	narrow func(c *Command, key []byte) [][]byte // the arguments for one of the keys alone
 
 	// Optional.
-	line    func(c *Command, key int) []byte // distinguishes waits that ask for different things, see queued.line
-	bind    func(*state, *Command)           // fixes arguments that depend on when the wait begins
-	keyGone string                           // the error that ends the wait when its key is deleted
+	line func(c *Command, key int) []byte // distinguishes waits that ask for different things, see queued.line
+	bind func(*state, *Command)           // fixes arguments that depend on when the wait begins
+
+	// keyGone returns the error that ends the wait when its key is deleted, or replaced by another type.
+	keyGone func(s *state, c *Command, key string, replaced bool) []byte
 }
 
 // awaited returns the keys that a command can block on, or nil.

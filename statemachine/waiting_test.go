@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -213,7 +214,7 @@ func TestAStreamThatExpiresEndsWaitsByTheSameEntry(t *testing.T) {
 			if h := r.m.Hash(); name == "a comparison" && !bytes.Contains(result, h[:]) {
 				t.Errorf("the comparison answers %x, the state has %x", result, h)
 			}
-			if want := "c -UNBLOCKED the stream key no longer exists"; told != want {
+			if want := "c -NOGROUP"; !strings.HasPrefix(told, want) {
 				t.Errorf("the node was told %q, want %q", told, want)
 			}
 			other := New(DefaultLimits())

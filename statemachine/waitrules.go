@@ -16,9 +16,20 @@ var (
 	waitForGroup = &waitRule{
 		kind: collection.KindStream, keys: groupStreams, narrow: oneStream(groupStreams),
 		line:    func(c *Command, _ int) []byte { return c.Args[0] },
-		keyGone: "UNBLOCKED the stream key no longer exists",
+		keyGone: streamGone,
 	}
 )
+
+// streamGone returns the error that ends a blocked XREADGROUP.
+func streamGone(s *state, c *Command, key string, replaced bool) []byte {
+	switch {
+	case s.level < redis74Level:
+		return appendError(nil, "UNBLOCKED the stream key no longer exists")
+	case replaced:
+		return appendError(nil, errWrongType)
+	}
+	return appendNoGroupToRead(nil, []byte(key), c.Args[0])
+}
 
 func waitForAny(kind collection.Kind) *waitRule {
 	return &waitRule{kind: kind, keys: allKeys, narrow: func(_ *Command, key []byte) [][]byte { return [][]byte{key} }}

@@ -264,14 +264,20 @@ func (ex *executor) zrangeStore(c *Command, _ *item, dst []byte) []byte {
 }
 
 // textScores is a sorted set whose scores are text.
-type textScores struct{ collection.Dict }
+type textScores struct {
+	collection.Dict
+	shortest bool // in a packed set; Redis 7.4 still prints 17 digits for a large one
+}
 
 func (t textScores) Scan(cursor uint64, count int, f func(name, value []byte)) (next uint64) {
 	packed := t.Form() == collection.FormPacked
 	return t.Dict.Scan(cursor, count, func(name, value []byte) {
 		s := collection.ReadScore(value)
 		text := s.String()
-		if packed {
+		switch {
+		case packed && t.shortest:
+			text = s.Reply()
+		case packed:
 			text = s.Packed()
 		}
 		f(name, []byte(text))

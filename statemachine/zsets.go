@@ -88,7 +88,7 @@ func (ex *executor) zrandmember(c *Command, it *item, dst []byte) []byte {
 }
 
 func (ex *executor) zscan(c *Command, it *item, dst []byte) []byte {
-	return ex.page(c, textScores{it.Dict()}, dst)
+	return ex.page(c, textScores{it.Dict(), ex.st.level >= redis74Level}, dst)
 }
 
 // appendScoreOf answers the score of a member, or nil.

@@ -71,10 +71,10 @@ var arrows = map[string][]string{
 	"transport":              {"raft", "internal/pemfile", "internal/sys"},
 	"node":                   {"raft"},
 	"config":                 {},
-	"resp":                   {},
+	"resp":                   {"internal/floattext"},
 	"client":                 {"internal/prefix", "resp"},
 	"server/resp":            {"internal/sys", "internal/memory", "internal/hashslot", "internal/rdb", "internal/jsonvalue", "server/resp/internal/command", "server/feed", "server/access", "server/script", "node", "statemachine", "resp", "raft"},
-	"server/script":          {"resp", "server/script/lua"},
+	"server/script":          {"internal/floattext", "resp", "server/script/lua"},
 	"server/script/lua":      {},
 	"server/resp/resptest":   {"server/feed", "server/access", "node", "raft", "resp", "server/resp", "statemachine"},
 	"server/access":          {"statemachine", "internal/pemfile"},
@@ -108,6 +108,7 @@ var arrows = map[string][]string{
 	"internal/rdb":           {},
 	"internal/prefix":        {},
 	"internal/hashslot":      {},
+	"internal/floattext":     {},
 	"internal/pemfile":       {},
 	"internal/testenv":       {},
 
@@ -119,7 +120,7 @@ var arrows = map[string][]string{
 
 	"statemachine/internal/hll":        {},
 	"statemachine/internal/codec":      {},
-	"statemachine/internal/collection": {"statemachine/internal/codec"},
+	"statemachine/internal/collection": {"internal/floattext", "statemachine/internal/codec"},
 	"statemachine/internal/store":      {"internal/rdb", "raft", "statemachine/internal/codec", "statemachine/internal/collection", "statemachine/internal/stream"},
 	"statemachine/internal/stream":     {"internal/rdb", "statemachine/internal/codec", "statemachine/internal/collection"},
 }

@@ -44,8 +44,8 @@ var collectionMutants = []mutant{
 	{"ACKED ignores other groups", "an entry stays until every group has acknowledged it", "statemachine/streamrefs.go", []edit{
 		{" || s.PendingElsewhere(id, d.group.Number)", ""},
 	}, []string{"statemachine TestEventsOfRedis8Commands"}},
-	{"a group gets an entry twice", "an entry goes to one consumer of a group", "statemachine/groups.go", []edit{
-		{"		g.Last = id\n", ""},
+	{"a group gets an entry twice", "an entry goes to one consumer of a group", "statemachine/internal/stream/stats.go", []edit{
+		{"	g.Last = id\n", ""},
 	}, []string{replicas}},
 	{"what is acknowledged stays pending", "XACK ends a delivery", "statemachine/internal/stream/groups.go", []edit{
 		{"	s.disown(of, old)\n	of.Pending--\n", "	s.disown(of, old)\n"},

@@ -26,6 +26,7 @@ const (
 	versionChecksum = 5 // the first with a checksum
 	versionRedis5   = 9
 	versionRedis70  = 10
+	versionRedis72  = 11
 	versionRedis74  = 12
 	versionRedis88  = 14
 	versionValkey9  = 80

@@ -89,7 +89,6 @@ func TestFilesOfRealServers(t *testing.T) {
 		case "redis-6.2":
 			delete(want, "")
 			want["stream"] = strings.Replace(want["stream"], "{2 0}3 g{2 0}2", "{0 0}2 g{2 0}-1", 1)
-			want["released"] = strings.Replace(want["released"], "g{1 0}1", "g{1 0}-1", 1)
 			fallthrough
 		case "redis-7.0":
 			want["fields"], want["fields-table"] = "hash a=1 b=2 c=3", "hash a=1 b=2 c=LONG"

@@ -8,14 +8,16 @@ func (in *input) rawID() ID { return ID{in.big(8), in.big(8)} }
 
 func (d *decoder) stream(encoding uint64) {
 	d.Kind = Stream
-	var top ID
+	var first, top ID
 	var count int64
 	d.each(func() {
 		d.streamNode(func(e Entry) {
 			if count > 0 && e.ID.Compare(top) <= 0 || len(e.Fields) == 0 {
 				d.damaged("stream entry %v is empty or out of order", e.ID)
 			}
-			top = e.ID
+			if top = e.ID; count == 0 {
+				first = e.ID
+			}
 			count++
 			d.reserve(e.Fields)
 			d.Entries = append(d.Entries, e)
@@ -30,7 +32,13 @@ func (d *decoder) stream(encoding uint64) {
 	if length != uint64(count) || s.Last.Compare(top) < 0 || s.Added < 0 {
 		d.damaged("the stream's counters contradict its entries")
 	}
-	d.each(func() { s.Groups = append(s.Groups, d.group(encoding)) })
+	d.each(func() {
+		g := d.group(encoding)
+		if encoding < typeStreamCounters {
+			g.Read = s.countUpTo(g.Last, first)
+		}
+		s.Groups = append(s.Groups, g)
+	})
 	if encoding >= typeStreamProducers {
 		d.skipLengths(2) // settings
 		d.each(func() {
@@ -41,6 +49,20 @@ func (d *decoder) stream(encoding uint64) {
 		d.skipLengths(2) // statistics
 	}
 	d.State = s
+}
+
+// countUpTo returns the number of entries up to id, or -1 if the ends of the stream do not show it.
+// It is for a stream from before Redis 7.0, where Added is the length.
+func (s *StreamState) countUpTo(id, first ID) int64 {
+	switch {
+	case s.Added == 0 || id.Compare(first) < 0:
+		return 0
+	case id == s.Last:
+		return s.Added
+	case id == first:
+		return 1
+	}
+	return -1
 }
 
 // streamNode reads one listpack of entries and calls add for those that are not deleted.
@@ -109,7 +131,11 @@ func (d *decoder) group(encoding uint64) Group {
 	d.each(func() {
 		c := Consumer{Name: d.string(), Seen: d.signed(8)}
 		if encoding >= typeStreamActive {
-			d.take(8) // time of the last successful read
+			if active := d.signed(8); active < 0 {
+				c.ActiveAgo = NeverActive
+			} else if active < c.Seen {
+				c.ActiveAgo = c.Seen - active
+			}
 		}
 		c.Pending = owned()
 		g.Consumers = append(g.Consumers, c)

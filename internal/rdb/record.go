@@ -7,7 +7,10 @@
 // Read Record first, then Read and Write.
 package rdb
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // Kind is the type of a value.
 type Kind uint8
@@ -110,9 +113,30 @@ type Group struct {
 
 // Consumer is a member of a consumer group.
 type Consumer struct {
-	Name    []byte
-	Seen    int64 // Unix milliseconds
-	Pending []Pending
+	Name []byte
+	Seen int64 // Unix milliseconds
+	// ActiveAgo is the milliseconds from the last successful read or claim to Seen, or NeverActive.
+	// Encodings from before Redis 7.2 lack it, and mean 0.
+	ActiveAgo int64
+	Pending   []Pending
+}
+
+// NeverActive is the ActiveAgo of a consumer without a successful read or claim.
+const NeverActive = -1
+
+// DropActiveTimes leaves what the encoding of Redis 7.0 holds.
+func (s *StreamState) DropActiveTimes() {
+	for _, g := range s.Groups {
+		for i := range g.Consumers {
+			g.Consumers[i].ActiveAgo = 0
+		}
+	}
+}
+
+func (s *StreamState) hasActiveTimes() bool {
+	return slices.ContainsFunc(s.Groups, func(g Group) bool {
+		return slices.ContainsFunc(g.Consumers, func(c Consumer) bool { return c.ActiveAgo != 0 })
+	})
 }
 
 // Pending is a delivery that was not acknowledged. Its entry may have been deleted.

@@ -60,6 +60,9 @@ func write(w io.Writer, version int, src Source) (Layout, error) {
 		if encoding == typeHashTTL && version == versionValkey9 {
 			encoding = typeHashValkeyTTL
 		}
+		if encoding == typeStreamActive { // active times are not worth a file that Redis 7.0 refuses
+			encoding, needs = typeStreamCounters, versionRedis70
+		}
 		l.Version = max(l.Version, needs)
 		if r.Kind == Function {
 			buf = appendString(append(buf, encoding), r.Elements[0])
@@ -95,13 +98,17 @@ func (v *Value) Payload() []byte {
 	return seal(v.appendBody(append(b, encoding), encoding), version)
 }
 
-// PayloadForValkey converts the Payload of a hash with field TTLs, which Valkey 9 encodes differently.
-// It returns nil for any other payload.
-func PayloadForValkey(payload []byte) []byte {
-	if len(payload) == 0 || payload[0] != typeHashTTL {
+// FallbackPayload converts a Payload that some servers refuse: a hash with field TTLs to the encoding of Valkey 9,
+// a stream with active times to that of Redis 7.0. It returns nil for any other payload.
+func FallbackPayload(payload []byte) []byte {
+	if len(payload) == 0 || payload[0] != typeHashTTL && payload[0] != typeStreamActive {
 		return nil
 	}
 	v, err := ParsePayload(payload, maxString)
+	if err == nil && v.State != nil {
+		v.State.DropActiveTimes()
+		return v.Payload()
+	}
 	if err != nil || v.FieldExpiry == nil {
 		return nil
 	}
@@ -147,6 +154,8 @@ func (v *Value) encoding() (encoding byte, version int) {
 		return opFunction, versionRedis70
 	case v.FieldExpiry != nil:
 		return typeHashTTL, versionRedis74
+	case s != nil && s.hasActiveTimes():
+		return typeStreamActive, versionRedis72
 	case s != nil && (s.Added != int64(len(v.Entries)) || s.MaxDeleted != ID{} || len(s.Groups) > 0):
 		return typeStreamCounters, versionRedis70
 	}
@@ -161,7 +170,7 @@ func (v *Value) appendBody(dst []byte, encoding byte) []byte {
 		for _, piece := range v.Elements {
 			dst = append(dst, piece...)
 		}
-	case typeStream, typeStreamCounters:
+	case typeStream, typeStreamCounters, typeStreamActive:
 		return v.appendStream(dst, encoding)
 	case typeZSet:
 		dst = appendLength(dst, count)

@@ -21,7 +21,7 @@ func appendRawID(dst []byte, id ID) []byte {
 // streamBound returns an upper bound of the bytes that appendStream writes.
 func (v *Value) streamBound() int {
 	// The most that the encoding adds to names and values, in bytes.
-	const counters, node, entry, field, group, consumer, pending = 80, 48, 30, 4, 48, 24, 49
+	const counters, node, entry, field, group, consumer, pending = 80, 48, 30, 4, 48, 32, 49
 	n := counters + node
 	for _, e := range v.Entries {
 		n += entry + field*len(e.Fields) + totalLen(e.Fields)
@@ -52,7 +52,7 @@ func (v *Value) appendStream(dst []byte, encoding byte) []byte {
 	}
 	s := v.State
 	dst = appendID(appendLength(dst, len(v.Entries)), s.Last)
-	if encoding == typeStreamCounters {
+	if encoding >= typeStreamCounters {
 		var first ID
 		if len(v.Entries) > 0 {
 			first = v.Entries[0].ID
@@ -61,7 +61,7 @@ func (v *Value) appendStream(dst []byte, encoding byte) []byte {
 	}
 	dst = appendLength(dst, len(s.Groups))
 	for _, g := range s.Groups {
-		dst = appendGroup(dst, g)
+		dst = appendGroup(dst, g, encoding)
 	}
 	return dst
 }
@@ -106,8 +106,8 @@ func sameNames(a, b [][]byte) bool {
 	return same
 }
 
-// appendGroup appends a group in the encoding typeStreamCounters.
-func appendGroup(dst []byte, g Group) []byte {
+// appendGroup appends a group in the encoding typeStreamCounters or typeStreamActive.
+func appendGroup(dst []byte, g Group, encoding byte) []byte {
 	dst = appendLength(appendID(appendString(dst, g.Name), g.Last), g.Read)
 	count := 0
 	for _, c := range g.Consumers {
@@ -124,7 +124,13 @@ func appendGroup(dst []byte, g Group) []byte {
 	}
 	dst = appendLength(dst, len(g.Consumers))
 	for _, c := range g.Consumers {
-		dst = appendLength(appendTime(appendString(dst, c.Name), c.Seen), len(c.Pending))
+		dst = appendTime(appendString(dst, c.Name), c.Seen)
+		if encoding == typeStreamActive && c.ActiveAgo == NeverActive {
+			dst = appendTime(dst, -1)
+		} else if encoding == typeStreamActive {
+			dst = appendTime(dst, max(c.Seen-c.ActiveAgo, 0))
+		}
+		dst = appendLength(dst, len(c.Pending))
 		for _, p := range c.Pending {
 			dst = appendRawID(dst, p.ID)
 		}

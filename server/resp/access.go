@@ -29,8 +29,8 @@ func (t *table) catalog() *access.Catalog {
 // Redis's words for what a user may not do.
 const (
 	errNoAuth    = "NOAUTH Authentication required."
-	errNoKey     = "NOPERM this user has no permissions to access one of the keys used as arguments"
-	errNoChannel = "NOPERM this user has no permissions to access one of the channels used as arguments"
+	errNoKey     = "NOPERM No permissions to access a key"
+	errNoChannel = "NOPERM No permissions to access a channel"
 )
 
 // may tells why the user may not send the request, or "".
@@ -39,7 +39,7 @@ func may(u *access.User, cmd *row, args [][]byte) string {
 		return ""
 	}
 	if !u.Allows(cmd.FullName()) {
-		return "NOPERM this user has no permissions to run the '" + cmd.FullName() + "' command"
+		return "NOPERM User " + u.Name() + " has no permissions to run the '" + cmd.FullName() + "' command"
 	}
 	refused := ""
 	cmd.EachKey(args, func(i int, use command.KeyUse) bool {

@@ -178,7 +178,7 @@ func TestUsersOverTheWire(t *testing.T) {
 	al.expect("-WRONGPASS invalid username-password pair or user is disabled.", "auth al no")
 	al.expect("+OK", "auth al pw")
 	al.expect("al", "acl whoami")
-	const noKey = "-NOPERM this user has no permissions to access one of the keys used as arguments"
+	const noKey = "-NOPERM No permissions to access a key"
 	al.expect("+OK", "set a1 x")
 	al.expect(noKey, "set b1 x")
 	al.expect("nil", "get r1")
@@ -187,11 +187,11 @@ func TestUsersOverTheWire(t *testing.T) {
 	al.expect("+OK", "mset a1 1 a2 2")
 	al.expect(noKey, "del a1 b")
 	al.expect(":1", "exists a1")
-	al.expect("-NOPERM this user has no permissions to run the 'append' command", "append a1 x")
-	al.expect("-NOPERM this user has no permissions to run the 'acl|setuser' command", "acl setuser al allkeys")
-	al.expect("-NOPERM this user has no permissions to run the 'raft|transfer' command", "raft transfer")
+	al.expect("-NOPERM User al has no permissions to run the 'append' command", "append a1 x")
+	al.expect("-NOPERM User al has no permissions to run the 'acl|setuser' command", "acl setuser al allkeys")
+	al.expect("-NOPERM User al has no permissions to run the 'raft|transfer' command", "raft transfer")
 	id := strings.TrimPrefix(al.say("session open"), ":")
-	al.expect("-NOPERM this user has no permissions to run the 'append' command", "once "+id+" 1 append a1 x")
+	al.expect("-NOPERM User al has no permissions to run the 'append' command", "once "+id+" 1 append a1 x")
 	al.expect(noKey, "once "+id+" 1 set b1 x")
 	al.expect("+OK", "once "+id+" 1 set a1 x")
 
@@ -245,8 +245,8 @@ func TestSetUserRefused(t *testing.T) {
 		t.Error(got)
 	}
 	k.expect("+OK", "acl setuser al on +get ~a")
-	k.expect("This user has no permissions to run the 'set' command", "acl dryrun al set a 1")
-	k.expect("This user has no permissions to access the 'b' key", "acl dryrun al get b")
+	k.expect("User al has no permissions to run the 'set' command", "acl dryrun al set a 1")
+	k.expect("User al has no permissions to access the 'b' key", "acl dryrun al get b")
 	k.expect("[user al on ~a resetchannels -@all +get user default on nopass ~* &* +@all]", "acl list")
 }
 
@@ -259,7 +259,7 @@ func TestExecOnceTakesTheRightToOnce(t *testing.T) {
 	al.expect(":2", "session open")
 	al.expect("+OK", "multi")
 	al.expect("+QUEUED", "set k v")
-	al.expect("-EXECABORT Transaction discarded because of: NOPERM this user has no permissions to run the 'once' command", "exec once 2 1")
+	al.expect("-EXECABORT Transaction discarded because of: NOPERM User al has no permissions to run the 'once' command", "exec once 2 1")
 	al.expect("nil", "get k")
 	if got := k.say("acl log"); !strings.Contains(got, "reason command context toplevel object once username al") {
 		t.Error(got)

@@ -155,18 +155,18 @@ func aclDryRun(c *conn, args [][]byte) {
 		return
 	}
 	if !u.Full() && !u.Allows(cmd.FullName()) {
-		c.w.BulkString("This user has no permissions to run the '" + cmd.FullName() + "' command")
+		c.w.BulkString("User " + u.Name() + " has no permissions to run the '" + cmd.FullName() + "' command")
 		return
 	}
 	refused := ""
 	cmd.EachKey(args[3:], func(i int, use command.KeyUse) bool {
 		if !u.Key(args[3+i], use.Need()) {
-			refused = "This user has no permissions to access the '" + command.Clip(args[3+i], 128) + "' key"
+			refused = "User " + u.Name() + " has no permissions to access the '" + command.Clip(args[3+i], 128) + "' key"
 		}
 		return refused == ""
 	})
 	if refused == "" && may(u, cmd, args[3:]) != "" {
-		refused = "This user has no permissions to access the '" + command.Clip(cmd.Channels(args[3:])[0], 128) + "' channel"
+		refused = "User " + u.Name() + " has no permissions to access the '" + command.Clip(cmd.Channels(args[3:])[0], 128) + "' channel"
 	}
 	if refused != "" {
 		c.w.BulkString(refused)

@@ -44,7 +44,7 @@ func TestDefaultUserFollowsThePasswordFile(t *testing.T) {
 	k.expect("+OK", "acl setuser default -flushdb")
 	store.SetPassword("two")
 	want("two", "one", 0)
-	k.expect("-NOPERM this user has no permissions to run the 'flushall' command", "flushall")
+	k.expect("-NOPERM User default has no permissions to run the 'flushall' command", "flushall")
 
 	k.expect("+OK", "acl setuser default resetpass >own")
 	store.SetPassword("three")

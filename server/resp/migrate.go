@@ -207,13 +207,13 @@ func (m *keyMove) restore(keys []dumpedKey) (restored []dumpedKey, text string) 
 			requests[i] = append(requests[i], []byte("REPLACE"))
 		}
 	}
-	var again []dumpedKey // in Valkey's encoding, in case the target refuses Redis's for that reason
+	var again []dumpedKey // in another encoding, in case the target refused them for that reason
 	text = m.exchange(requests, func(i int, reply wire.Value) bool {
 		key := keys[i]
 		if reply.Kind != wire.KindError {
 			restored = append(restored, key)
 		} else if strings.HasPrefix(reply.Text(), "ERR") {
-			if key.payload = rdb.PayloadForValkey(key.payload); key.payload != nil {
+			if key.payload = rdb.FallbackPayload(key.payload); key.payload != nil {
 				again = append(again, key)
 				return true
 			}

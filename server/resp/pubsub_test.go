@@ -212,12 +212,12 @@ func TestChannelsOfUsers(t *testing.T) {
 	admin, al := newTalker(t, addr), newTalker(t, addr)
 	admin.expect("+OK", "acl setuser al on nopass &c* +@pubsub +ping")
 	al.expect("+OK", "auth al x")
-	const noChannel = "-NOPERM this user has no permissions to access one of the channels used as arguments"
+	const noChannel = "-NOPERM No permissions to access a channel"
 	al.expect(noChannel, "subscribe c d")
 	al.expect(noChannel, "psubscribe cd*")
 	al.expect(noChannel, "publish d x")
 	al.expect(":0", "publish c x")
-	admin.expect("This user has no permissions to access the 'd' channel", "acl dryrun al publish d x")
+	admin.expect("User al has no permissions to access the 'd' channel", "acl dryrun al publish d x")
 	al.expect("[psubscribe c* :1]", "psubscribe c*")
 	admin.expect("+OK", "acl setuser al +echo")
 	al.expect("[pong ]", "ping")

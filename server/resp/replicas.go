@@ -17,16 +17,16 @@ func init() { register(replicaCommands) }
 
 // replicaCommands wait until followers have the writes of a connection.
 func replicaCommands(s *Server) []row {
-	const flags = command.Read | command.NoData | command.NoScript
+	const flags = command.Read | command.NoData
 	return []row{
 		{Spec: command.Spec{Name: "wait", Arity: 3, Flags: flags, ACL: command.CatConnection, Group: "generic", Since: "3.0.0",
 			Cost: "O(1)", Syntax: "numreplicas timeout",
 			Summary: "Wait until that many followers, or all, have this connection's writes on disk; returns how many are known to",
-			Parse:   parseWait, Reply: s.replyWait}, run: waitForReplicas},
+			Parse:   parseWait, Reply: s.replyWait}, run: waitForReplicas, inScript: waitInScript},
 		{Spec: command.Spec{Name: "waitaof", Arity: 4, Flags: flags, ACL: command.CatConnection | command.CatBlocking,
 			Group: "generic", Since: "7.2.0", Cost: "O(1)", Syntax: "numlocal numreplicas timeout",
 			Summary: "Return 1 and the result of WAIT: acknowledged writes are already synced",
-			Parse:   parseWaitAOF, Reply: s.replyWait}, run: waitForReplicas},
+			Parse:   parseWaitAOF, Reply: s.replyWait}, run: waitForReplicas, inScript: waitInScript},
 	}
 }
 
@@ -60,6 +60,21 @@ func parseWaitAOF(r *command.Request) string {
 // replyWait answers a WAIT that does not block: the quorum is enough for it, or it is in a transaction.
 func (s *Server) replyWait(_ *command.Env, w *wire.Writer, _ statemachine.Result, aux uint64) {
 	writeReplicas(w, quorumFollowers(s.backend.Status().Members), aux)
+}
+
+// waitInScript answers WAIT and WAITAOF with zeros: no disk has the writes of a script while it runs.
+func waitInScript(h *host, w *wire.Writer, args [][]byte) {
+	cmd, _ := h.table.lookup(args)
+	r := command.Request{Args: args}
+	if text := cmd.Parse(&r); text != "" {
+		w.Error(text)
+		return
+	}
+	if r.Aux == 1 {
+		w.Array(2)
+		w.Int(0)
+	}
+	w.Int(0)
 }
 
 func writeReplicas(w *wire.Writer, n int64, aof uint64) {

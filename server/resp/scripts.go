@@ -267,15 +267,10 @@ func (h *host) look(args [][]byte) (*row, string) {
 
 // refused says in Redis's words why the user of the script may not do this, or "".
 func (h *host) refused(cmd *row, args [][]byte) string {
-	switch text := may(h.user, cmd, args); {
-	case text == "":
-		return ""
-	case text == errNoKey:
-		return "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments"
-	case text == errNoChannel:
-		return "ERR The user executing the script can't publish to the channel mentioned in the command"
+	if reason, refused := strings.CutPrefix(may(h.user, cmd, args), "NOPERM "); refused {
+		return "ERR ACL failure in script: " + reason
 	}
-	return "ERR The user executing the script can't run this command or subcommand"
+	return ""
 }
 
 // Permitted implements script.Permitter.

@@ -150,18 +150,18 @@ func TestScriptsHaveTheRightsOfTheirUser(t *testing.T) {
 	for _, tc := range [][2]string{
 		{run + "set mine:a 1", "+OK"},
 		{run + "get shared:a", "nil"},
-		{run + "get other", "-ERR The user executing the script can't access at least one of the keys mentioned in the command arguments"},
-		{run + "set shared:a 1", "-ERR The user executing the script can't access at least one of the keys mentioned in the command arguments"},
-		{run + "del mine:a", "-ERR The user executing the script can't run this command or subcommand"},
+		{run + "get other", "-ERR ACL failure in script: No permissions to access a key"},
+		{run + "set shared:a 1", "-ERR ACL failure in script: No permissions to access a key"},
+		{run + "del mine:a", "-ERR ACL failure in script: User al has no permissions to run the 'del' command"},
 		{run + "publish news x", ":0"},
-		{run + "publish olds x", "-ERR The user executing the script can't publish to the channel mentioned in the command"},
-		{"eval 'return 1' 1 other", "-NOPERM this user has no permissions to access one of the keys used as arguments"},
-		{"evalsha 00 0", "-NOPERM this user has no permissions to run the 'evalsha' command"},
+		{run + "publish olds x", "-ERR ACL failure in script: No permissions to access a channel"},
+		{"eval 'return 1' 1 other", "-NOPERM No permissions to access a key"},
+		{"evalsha 00 0", "-NOPERM User al has no permissions to run the 'evalsha' command"},
 	} {
 		k.expect(tc[1], tc[0])
 	}
 	admin.expect("+OK", "acl setuser al -set")
-	k.expect("-ERR The user executing the script can't run this command or subcommand", run+"set mine:a 1")
+	k.expect("-ERR ACL failure in script: User al has no permissions to run the 'set' command", run+"set mine:a 1")
 }
 
 // A script that exceeds a limit did nothing, not even what came before.

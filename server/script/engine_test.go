@@ -70,7 +70,7 @@ func eval(e *Engine, source string, r Run, h Host) string {
 	return string(w.Bytes())
 }
 
-// The file has the replies of Redis 7.0.15. Those of scripts that call commands are compared in test/compat.
+// The file has the replies of Redis 7.4.7. Those of scripts that call commands are compared in test/compat.
 func TestRepliesAreThoseOfRedis(t *testing.T) {
 	b, err := os.ReadFile("testdata/scripts.txt")
 	if err != nil {
@@ -121,7 +121,7 @@ func TestLockIsReleasedByItsOwnerOnly(t *testing.T) {
 func TestCommandsGetBytes(t *testing.T) {
 	var e Engine
 	h := &store{keys: map[string]string{}}
-	if got := eval(&e, `redis.call('set', KEYS[1], 0.1) redis.call('set', 'n', 1e16) return redis.call('get', KEYS[1])`, Run{Keys: [][]byte{{0, 255}}}, h); got != "$19\r\n0.10000000000000001\r\n" {
+	if got := eval(&e, `redis.call('set', KEYS[1], 0.1) redis.call('set', 'n', 1e16) return redis.call('get', KEYS[1])`, Run{Keys: [][]byte{{0, 255}}}, h); got != "$3\r\n0.1\r\n" {
 		t.Errorf("reply %q", got)
 	}
 	if h.keys["n"] != "10000000000000000" || h.keys["\x00\xff"] == "" {

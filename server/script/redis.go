@@ -4,6 +4,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/raftkv/raftkv/internal/floattext"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/script/lua"
 )
@@ -78,7 +79,7 @@ var redisFunctions = map[string]lua.Native{
 	},
 	"set_repl": func(t *lua.Thread, args []lua.Value) []lua.Value {
 		if len(args) != 1 {
-			throw(t, "ERR redis.set_repl() requires two arguments.")
+			throw(t, "ERR redis.set_repl() requires one argument.")
 		}
 		if f, _ := args[0].ToNumber(); int(f)&^3 != 0 {
 			throw(t, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
@@ -133,7 +134,7 @@ func arguments(t *lua.Thread, args []lua.Value) (command [][]byte, fault string)
 	size := 0
 	for i, a := range args {
 		if n, ok := a.Number(); ok {
-			command[i] = []byte(lua.FormatNumber(n, 17))
+			command[i] = []byte(numberArgument(n))
 		} else if text, ok := a.Text(); ok {
 			command[i] = []byte(text)
 		} else {
@@ -143,6 +144,17 @@ func arguments(t *lua.Thread, args []lua.Value) (command [][]byte, fault string)
 	}
 	t.Spend(size / 64)
 	return command, ""
+}
+
+// numberArgument formats a number for a command. Unlike in a reply, zero has no sign and NaN has one.
+func numberArgument(n float64) string {
+	switch {
+	case n == 0:
+		return "0"
+	case math.IsNaN(n):
+		return lua.FormatNumber(n, 17)
+	}
+	return floattext.Format(n)
 }
 
 // callSteps is what a command costs, besides what it brings.
@@ -178,7 +190,7 @@ func writeLog(t *lua.Thread, args []lua.Value) []lua.Value {
 		throw(t, "ERR First argument must be a number (log level).")
 	}
 	if level = math.Trunc(level); !(level >= 0 && level <= 3) {
-		throw(t, "ERR Invalid debug level.")
+		throw(t, "ERR Invalid log level.")
 	}
 	var b []byte
 	for i, a := range args[1:] {

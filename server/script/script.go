@@ -1,4 +1,4 @@
-// Package script runs the Lua scripts of EVAL as Redis 7.0.15 does, with the table server
+// Package script runs the Lua scripts of EVAL as Redis 7.4 does, with the table server
 // and os.clock of later versions.
 //
 // It knows no node, no network and no clock: a script sees the store through its

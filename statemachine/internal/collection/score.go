@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raftkv/raftkv/internal/floattext"
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 )
 
@@ -108,7 +109,10 @@ func Before(a, b Member) bool {
 	return a.Score < b.Score || a.Score == b.Score && a.Name < b.Name
 }
 
-// String is a score as Redis prints it: %.17g.
+// Reply returns the score as Redis 7.4 prints it.
+func (s Score) Reply() string { return floattext.Format(float64(s)) }
+
+// String returns the score as Redis 7.0 prints it: %.17g.
 func (s Score) String() string {
 	switch f := float64(s); {
 	case math.IsInf(f, 1):
@@ -120,7 +124,7 @@ func (s Score) String() string {
 	}
 }
 
-// Packed is the text of a score that Redis has in a listpack, where whole numbers are integers.
+// Packed is the text of a score that Redis 7.0 has in a listpack, where whole numbers are integers.
 func (s Score) Packed() string {
 	if f := float64(s); f >= -(1<<62) && f <= 1<<62 && f == math.Trunc(f) {
 		return strconv.FormatInt(int64(f), 10)

@@ -4,6 +4,7 @@ import (
 	"github.com/tidwall/btree"
 	"github.com/zeebo/xxh3"
 
+	"github.com/raftkv/raftkv/internal/rdb"
 	"github.com/raftkv/raftkv/statemachine/internal/codec"
 )
 
@@ -43,9 +44,14 @@ type Consumer struct {
 	group uint64
 	Name  string
 	*Owner
-	Seen    int64 // milliseconds
-	Pending int
+	Seen int64 // milliseconds of the last attempt to read or claim
+	// ActiveAgo is the milliseconds from the last attempt that made an entry pending to Seen, or NeverActive.
+	ActiveAgo int64
+	Pending   int
 }
+
+// NeverActive is the ActiveAgo of a consumer for which no entry was ever pending.
+const NeverActive = rdb.NeverActive
 
 // Owner is what pending entries know of their consumer. It never changes.
 type Owner struct {
@@ -81,7 +87,7 @@ func (g Group) sum() codec.Sum {
 
 func (c Consumer) sum() codec.Sum {
 	n := xxh3.HashString128(c.Name)
-	return codec.Element([8]uint64{codec.TagReader, 1, n.Hi, n.Lo, c.number, c.group, uint64(c.Seen)})
+	return codec.Element([8]uint64{codec.TagReader, 1, n.Hi, n.Lo, c.number, c.group, uint64(c.Seen), uint64(c.ActiveAgo)})
 }
 
 func (d Delivery) sum() codec.Sum {
@@ -181,10 +187,10 @@ func (s *Stream) NewGroup(name []byte, last ID, read int64) {
 	s.SetGroup(Group{Name: string(name), Number: s.number(), Last: last, Read: read})
 }
 
-// NewConsumer makes a consumer. Its name is missing so far.
-func (s *Stream) NewConsumer(of *Group, name []byte, now int64) Consumer {
+// newConsumer adds a consumer that does not exist yet.
+func (s *Stream) newConsumer(of *Group, name []byte, now int64) Consumer {
 	text := string(name)
-	c := Consumer{group: of.Number, Name: text, Owner: &Owner{s.number(), text}, Seen: now}
+	c := Consumer{group: of.Number, Name: text, Owner: &Owner{s.number(), text}, Seen: now, ActiveAgo: NeverActive}
 	s.setConsumer(c)
 	of.Consumers++
 	s.SetGroup(*of)
@@ -286,11 +292,16 @@ func (s *Stream) Deliveries(of *Group, from ID, f func(d Delivery) bool) {
 	})
 }
 
-// EnsureConsumer finds a consumer, who was seen now, or makes one.
-func (s *Stream) EnsureConsumer(g *Group, name []byte, now int64) Consumer {
+// EnsureConsumer records that a consumer was seen now, and whether it was active. It creates a missing one.
+func (s *Stream) EnsureConsumer(g *Group, name []byte, now int64, active bool) Consumer {
 	x, there := s.Consumer(g, name)
 	if !there {
-		return s.NewConsumer(g, name, now)
+		x = s.newConsumer(g, name, now)
+	}
+	if active {
+		x.ActiveAgo = 0
+	} else if x.ActiveAgo != NeverActive {
+		x.ActiveAgo = max(x.ActiveAgo+now-x.Seen, 0) // an imported time may lie ahead
 	}
 	x.Seen = now
 	s.setConsumer(x)

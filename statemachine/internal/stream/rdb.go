@@ -30,7 +30,7 @@ func (s *Stream) Export() rdb.Value {
 	s.groups.Scan(func(g Group) bool {
 		out := rdb.Group{Name: codec.BytesOf(g.Name), Last: rdb.ID(g.Last), Read: g.Read}
 		for _, c := range s.Members(&g) {
-			owner := rdb.Consumer{Name: codec.BytesOf(c.Name), Seen: c.Seen}
+			owner := rdb.Consumer{Name: codec.BytesOf(c.Name), Seen: c.Seen, ActiveAgo: c.ActiveAgo}
 			owner.Pending = slices.Grow(owner.Pending, c.Pending)
 			s.DeliveriesTo(&c, MinID, func(d Delivery) bool {
 				owner.Pending = append(owner.Pending, rdb.Pending{ID: rdb.ID(d.ID), At: d.At, Count: d.Times})
@@ -59,7 +59,9 @@ func (s *Stream) Merge(v *rdb.Value) {
 		g.Last, g.Read = ID(in.Last), in.Read
 		s.SetGroup(g)
 		for _, c := range in.Consumers {
-			owner := s.EnsureConsumer(&g, c.Name, c.Seen)
+			owner := s.EnsureConsumer(&g, c.Name, c.Seen, true)
+			owner.ActiveAgo = c.ActiveAgo
+			s.setConsumer(owner)
 			for _, p := range c.Pending {
 				s.Deliver(&g, Delivery{Group: g.Number, ID: ID(p.ID), To: owner.Owner, At: p.At, Times: p.Count})
 			}

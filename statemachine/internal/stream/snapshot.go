@@ -131,7 +131,11 @@ func (w *rowWalker) next(dst []byte) (out []byte, more bool) {
 	case 1:
 		w.consumers.Next()
 		c := w.consumers.Item()
-		dst = binary.AppendUvarint(codec.AppendPart(dst, c.Name), c.group)
+		dst = codec.AppendPart(dst, c.Name)
+		if c.ActiveAgo != 0 { // no group has the number 0
+			dst = binary.AppendVarint(append(dst, 0), c.ActiveAgo)
+		}
+		dst = binary.AppendUvarint(dst, c.group)
 		dst = binary.AppendUvarint(dst, c.number)
 		dst = binary.AppendVarint(dst, c.Seen)
 	default:
@@ -166,6 +170,12 @@ func readGroups(r *codec.Reader, s *Stream) {
 	}
 	for n := r.Uvarint(); n > 0 && r.Err == nil; n-- {
 		c := Consumer{Name: r.Name(), group: r.Uvarint()}
+		if c.group == 0 {
+			c.ActiveAgo, c.group = r.Varint(), r.Uvarint()
+			if r.Err == nil && (c.ActiveAgo == 0 || c.ActiveAgo < NeverActive) {
+				r.Fail(codec.Malformed("active time of consumer %.64q", c.Name))
+			}
+		}
 		c.Owner, c.Seen = &Owner{r.Uvarint(), c.Name}, r.Varint()
 		_, again := s.consumers.Load(c)
 		g := groups[c.group]

@@ -30,8 +30,36 @@ func (s *Stream) Rank(first, id ID) int64 {
 	return -1
 }
 
-// Lag is how many entries the group has yet to get; false if that can't be told.
+// Advance moves a group to the next entry and counts it as read. Where entries that were removed
+// may lie in between, the count is derived anew or becomes unknown. first is FirstID.
+func (s *Stream) Advance(g *Group, first, id ID) {
+	s.advance(g, first, id, !g.Last.Less(first) && !s.Holes(first, g.Last))
+}
+
+// AdvanceAsRedis70 is Advance with the count of Redis 7.0, which overlooks the removed entries before id.
+func (s *Stream) AdvanceAsRedis70(g *Group, first, id ID) {
+	s.advance(g, first, id, !s.Holes(first, id))
+}
+
+func (s *Stream) advance(g *Group, first, id ID, adjacent bool) {
+	if g.Read != -1 && adjacent {
+		g.Read++
+	} else if s.Added != 0 {
+		g.Read = s.Rank(first, id)
+	}
+	g.Last = id
+}
+
+// Lag returns how many entries the group has yet to get, and false if that is unknown.
 func (s *Stream) Lag(g *Group) (n int64, known bool) {
+	if first := s.FirstID(); s.Length == 0 || s.Added != 0 && g.Last.Less(first) && s.Removed.Less(first) {
+		return int64(s.Length), true
+	}
+	return s.LagAsRedis70(g)
+}
+
+// LagAsRedis70 is Lag as Redis 7.0 reports it: unread entries still count after they were trimmed.
+func (s *Stream) LagAsRedis70(g *Group) (n int64, known bool) {
 	first := s.FirstID()
 	switch {
 	case s.Added == 0:

@@ -10,35 +10,11 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/internal/testenv"
-	"github.com/raftkv/raftkv/test/compat/cluster"
 	"github.com/raftkv/raftkv/test/compat/redistest"
 )
 
-// startFollower starts a cluster and returns the address of a follower.
-func startFollower(t *testing.T) string {
-	dir := t.TempDir()
-	binary, err := cluster.Build(t.Context(), "../../..", dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	t.Cleanup(cancel)
-	nodes, err := cluster.Start(ctx, binary, dir, cluster.Host(0), cluster.Calm+cluster.Patient)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(nodes.Stop)
-	_, follower, err := nodes.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	node := redistest.Dial(t, "tcp", follower.Client)
-	testenv.Eventually(t, "the newest cluster version", func() bool { return node.Do("SWAPDB", "0", "1").Text() == "OK" })
-	return follower.Client
-}
-
 func TestFrameworks(t *testing.T) {
-	addr := startFollower(t)
+	addr := redistest.StartFollower(t)
 	for _, tc := range []struct {
 		script    string
 		installed []string // a command that succeeds if the framework is there

@@ -1,4 +1,4 @@
-// Package redistest starts Redis 7.0.15, and keeps the bytes that servers answer.
+// Package redistest starts Redis, and keeps the bytes that servers answer.
 package redistest
 
 import (
@@ -14,17 +14,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Start starts a server of its own and returns the path of its socket.
-func Start(t testing.TB) string {
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Fatal("needs Debian's redis-server")
-	}
-	if out, _ := exec.Command(path, "--version").Output(); !bytes.Contains(out, []byte("v=7.0.")) {
-		t.Fatalf("replies are compared with those of Redis 7.0 (Debian 12, or redis-server=7.0 from conda-forge), not %s", out)
-	}
-	return start(t, path)
-}
+// Start starts the version of Redis that raftkv reports, and returns the path of its socket.
+func Start(t testing.TB) string { return StartVersion(t, "7.4") }
 
 // StartVersion is Start for another version of Redis, which ".ci/run tools" installs.
 func StartVersion(t testing.TB, version string) string {

@@ -135,7 +135,7 @@ func TestPowersAndLogarithmsMatchRedis(t *testing.T) {
 		differ := 0
 		for i := range got {
 			a, b := string(got[i].Bytes), string(want[i].Bytes)
-			if a == b {
+			if a == b || strings.HasSuffix(a, "nan") && strings.HasSuffix(b, "nan") { // the sign of NaN depends on the C library
 				continue
 			}
 			x, _ := strconv.ParseFloat(a, 64)

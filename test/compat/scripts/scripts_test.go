@@ -1,4 +1,4 @@
-// Package scripts runs scripts on Redis 7.0.15 and on our engine, and compares what
+// Package scripts runs scripts on Redis 7.4 and on our engine, and compares what
 // clients read, byte by byte. The commands of our scripts run on the same Redis.
 package scripts
 

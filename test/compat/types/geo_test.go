@@ -3,16 +3,22 @@ package types
 import (
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 )
 
 func geos() kind { return kind{"places", drawGeo, nil} }
 
-var distances = regexp.MustCompile(`(?:\$\d+\r\n|,)(\d+\.\d{2})\d+`)
+var distances = regexp.MustCompile(`(?:\$\d+\r\n|,)(\d+\.\d+(?:e[+-]\d+)?)\r`)
 
 // rounded leaves out the last digits of stored distances: Redis's depend on the sines of its
 // C library, which has others for each generation of processors.
-func rounded(raw string) string { return distances.ReplaceAllString(raw, "$1") }
+func rounded(raw string) string {
+	return distances.ReplaceAllStringFunc(raw, func(match string) string {
+		f, _ := strconv.ParseFloat(distances.FindStringSubmatch(match)[1], 64)
+		return fmt.Sprintf("%.2f", f)
+	})
+}
 
 // coordinate is in degrees, up to most; now and then it is none.
 func (m *maker) coordinate(most float64) string {

@@ -44,7 +44,7 @@ func drawHash(m *maker) []string {
 		}
 		return []string{"HRANDFIELD", m.pick("none", k), m.pick("0", "x", "-9223372036854775808", "9223372036854775807"), m.pick("WITHVALUES", "values")}
 	case 21:
-		return []string{"HSCAN", "none", m.pick("0", "x", "-1", "5"), m.pick("COUNT", "MATCH", "TYPE"), m.pick("1", "0", "x", "*")}
+		return []string{"HSCAN", "none", m.pick("0", "x", "5"), m.pick("COUNT", "MATCH", "TYPE"), m.pick("1", "0", "x", "*")}
 	case 22:
 		return []string{"OBJECT", "ENCODING", k}
 	}

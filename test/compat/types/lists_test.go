@@ -42,7 +42,7 @@ func drawList(m *maker) []string {
 	case 20:
 		return []string{"LINDEX", k, place()}
 	case 21, 22:
-		return []string{"LSET", k, place(), m.name()}
+		return []string{"LSET", k, m.pick(fmt.Sprint(m.IntN(24)-12), "0", "1000", "x"), m.name()} // Redis cuts a larger index to 32 bits
 	case 23, 24:
 		return []string{"LINSERT", k, m.pick("BEFORE", "AFTER", "before", "after", "AT"), m.name(), m.name()}
 	case 25:

@@ -12,8 +12,8 @@ import (
 
 // redisAndRaftkv returns connections to an empty Redis 7.4 and an empty raftkv.
 func redisAndRaftkv(t *testing.T) (theirs, ours *redistest.Link) {
-	addr, _ := resptest.Start(t, resptest.NewMemory(), server.Config{})
-	return redistest.Dial(t, "unix", redistest.StartVersion(t, "7.4")), redistest.Dial(t, "tcp", addr)
+	addr := startInMemory(t)
+	return redistest.Dial(t, "unix", redistest.Start(t)), redistest.Dial(t, "tcp", addr)
 }
 
 func TestMigrateAnswersAsRedis(t *testing.T) {

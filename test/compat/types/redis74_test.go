@@ -7,14 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	server "github.com/raftkv/raftkv/server/resp"
-	"github.com/raftkv/raftkv/server/resp/resptest"
 	"github.com/raftkv/raftkv/test/compat/redistest"
 )
 
 // sameReplies returns a function that sends a command to Redis and to raftkv and compares the replies.
 func sameReplies(t *testing.T, socket, proto string) func(args ...string) {
-	addr, _ := resptest.Start(t, resptest.NewMemory(), server.Config{})
+	addr := startInMemory(t)
 	theirs, ours := redistest.Dial(t, "unix", socket), redistest.Dial(t, "tcp", addr)
 	for _, l := range []*redistest.Link{theirs, ours} {
 		l.Do("HELLO", proto)
@@ -32,11 +30,11 @@ func sameReplies(t *testing.T, socket, proto string) func(args ...string) {
 }
 
 func TestEveryDataCommandOfRedis74Exists(t *testing.T) {
-	addr, _ := resptest.Start(t, resptest.NewMemory(), server.Config{})
+	addr := startInMemory(t)
 	ours := rowsOf(redistest.Dial(t, "tcp", addr).Do("COMMAND"))
 	internal := map[string]bool{"pfdebug": true, "restore-asking": true} // for debugging, or between Redis servers
 	compared := 0
-	for name, want := range rowsOf(redistest.Dial(t, "unix", redistest.StartVersion(t, "7.4")).Do("COMMAND")) {
+	for name, want := range rowsOf(redistest.Dial(t, "unix", redistest.Start(t)).Do("COMMAND")) {
 		if want.hasKeys && !internal[name] {
 			compared++
 			if got := ours[name]; got.arity != want.arity || got.facts["categories"] != want.facts["categories"] {
@@ -70,7 +68,7 @@ func TestEveryOptionOfRedis74IsDocumented(t *testing.T) {
 }
 
 func TestFieldTTLsAndOptionsOfRedis74(t *testing.T) {
-	socket := redistest.StartVersion(t, "7.4")
+	socket := redistest.Start(t)
 	for _, proto := range []string{"2", "3"} {
 		same, m := sameReplies(t, socket, proto), &maker{rand.New(rand.NewPCG(*seed, 0))}
 		for line := range strings.SplitSeq(`HSET h a 1 b 2; HSCAN h 0 NOVALUES; HSCAN h 0 NOVALUES MATCH a; HEXPIRE h x FIELDS 1 a; HEXPIRE h -1 FIELDS 1 a;
@@ -139,6 +137,85 @@ func TestFunctionsAreThoseOfRedis(t *testing.T) {
 		for line := range strings.SplitSeq(`FCALL f x; FCALL f 2; FUNCTION LIST x; FUNCTION LIST LIBRARYNAME x; FUNCTION FLUSH a b; FUNCTION KILL;
 			MULTI; FCALL f 0; FUNCTION LIST; FUNCTION DELETE lib; FCALL f 0; EXEC; FUNCTION DELETE lib`, ";") {
 			same(strings.Fields(line)...)
+		}
+	}
+}
+
+func TestBlockingCommandsInScriptsReturnAtOnce(t *testing.T) {
+	socket := redistest.Start(t)
+	for _, proto := range []string{"2", "3"} {
+		same := sameReplies(t, socket, proto)
+		for _, fill := range []string{"PING", "RPUSH l a b c d e; ZADD z 19.99 a 0.1 b 3 c; XADD s 1 f v", "MSET l 1 z 1 s 1"} {
+			same("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM")
+			for line := range strings.SplitSeq(fill, ";") {
+				same(strings.Fields(line)...)
+			}
+			for line := range strings.SplitSeq(`BLPOP l 0; BRPOP none l 0; BLMOVE l to LEFT RIGHT 0; BRPOPLPUSH l to 0; BLMPOP 0 1 l LEFT; BLPOP l -1;
+				BZPOPMIN z 0; BZPOPMAX z 0; BZMPOP 0 1 z MIN; XREAD BLOCK 0 STREAMS s $; XREAD BLOCK 0 STREAMS s 0;
+				XREADGROUP GROUP g c BLOCK 0 STREAMS s >; WAIT 1 0; WAITAOF 0 1 0; WAIT 1 -1`, ";") {
+				same(append([]string{"EVAL", runner, "0", proto}, strings.Fields(line)...)...)
+			}
+		}
+	}
+}
+
+func TestFloatsAreThoseOfRedis(t *testing.T) {
+	same, m := sameReplies(t, redistest.Start(t), "3"), &maker{rand.New(rand.NewPCG(*seed, 0))}
+	for exponent := -12; exponent <= 12; exponent++ {
+		for digits := 1; digits <= 14; digits++ { // with more, Redis sometimes misses the shortest form
+			score := fmt.Sprintf("%.*fe%d", digits-1, 1+9*m.Float64(), exponent)
+			same("ZADD", "z", score, "m")
+			same("ZSCORE", "z", "m")
+			same("ZSCAN", "z", "0")
+			same("EVAL", "return redis.call('ECHO', -ARGV[1])", "0", score)
+		}
+	}
+}
+
+func TestACLRefusalsAreThoseOfRedis(t *testing.T) {
+	same := sameReplies(t, redistest.Start(t), "2")
+	same(strings.Fields("ACL SETUSER u on nopass ~a &a +eval +get +publish +acl")...)
+	same("AUTH", "u", "any")
+	for _, line := range []string{"SET a b", "GET b", "PUBLISH b c"} {
+		for _, prefix := range [][]string{nil, {"ACL", "DRYRUN", "u"}, {"EVAL", runner, "0", "2"}} {
+			same(append(prefix, strings.Fields(line)...)...)
+		}
+	}
+}
+
+// Autoscalers read the lag. The streams are short, so that deletions and trimming keep meeting the group's position.
+func TestGroupLagIsThatOfRedis(t *testing.T) {
+	same, m := sameReplies(t, redistest.Start(t), "2"), &maker{rand.New(rand.NewPCG(*seed, 0))}
+	for range *many / 100 {
+		same("DEL", "s")
+		same("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM")
+		for top := 0; top < 15; {
+			id, n := fmt.Sprint(m.IntN(top+2)), fmt.Sprint(m.IntN(5))
+			line := m.pick("", "", "", "", "XDEL s "+id, "XDEL s "+id, "XTRIM s MAXLEN "+n, "XGROUP SETID s g "+id+m.pick("", " ENTRIESREAD "+n),
+				"XREADGROUP GROUP g c COUNT 1 STREAMS s >", "XREADGROUP GROUP g c COUNT "+n+" STREAMS s >",
+				m.pick("PING", fmt.Sprint("XSETID s ", top, " ENTRIESADDED ", m.IntN(12), " MAXDELETEDID ", id), "XSETID s "+id))
+			if line == "" {
+				top += 1 + m.IntN(2)
+				line = fmt.Sprint("XADD s ", top, " f v")
+			}
+			same(strings.Fields(line)...)
+			same("XINFO", "GROUPS", "s")
+		}
+	}
+}
+
+func TestActiveTimesCrossDumpAndRestore(t *testing.T) {
+	theirs, ours := redisAndRaftkv(t)
+	for _, pair := range [][2]*redistest.Link{{theirs, ours}, {ours, theirs}} {
+		from, to := pair[0], pair[1]
+		for line := range strings.SplitSeq(`DEL s; XGROUP CREATE s g 0 MKSTREAM; XREADGROUP GROUP g idle STREAMS s >; XADD s 1 f v;
+			XREADGROUP GROUP g busy STREAMS s >`, ";") {
+			from.Do(strings.Fields(line)...)
+		}
+		to.Do("RESTORE", "s", "0", from.Do("DUMP", "s").Text(), "REPLACE")
+		got, want := words(to.Do("XINFO", "STREAM", "s", "FULL")), words(from.Do("XINFO", "STREAM", "s", "FULL"))
+		if got != want || !strings.Contains(got, "active-time0 -1") {
+			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
 }

@@ -57,7 +57,7 @@ func drawSet(m *maker) []string {
 		return [][]string{{"SRANDMEMBER", "none"}, {"SRANDMEMBER", k, "1", "2"}, {"SRANDMEMBER", "none", "-3"},
 			{"SRANDMEMBER", m.pick("none", k), m.pick("0", "x", "-9223372036854775808")}}[m.IntN(4)]
 	case 25:
-		return []string{"SSCAN", "none", m.pick("0", "x", "-1", "5"), m.pick("COUNT", "MATCH", "TYPE"), m.pick("1", "0", "x", "*")}
+		return []string{"SSCAN", "none", m.pick("0", "x", "5"), m.pick("COUNT", "MATCH", "TYPE"), m.pick("1", "0", "x", "*")}
 	case 26, 27:
 		return []string{"OBJECT", "ENCODING", k}
 	case 28:

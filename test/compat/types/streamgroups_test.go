@@ -25,7 +25,7 @@ func groups() kind {
 }
 
 // clocks are numbers that depend on the clock: before them a name, or behind them the number of deliveries.
-var clocks = regexp.MustCompile(`(seen-time\r\n|idle\r\n):\d+|():\d+(\r\n:\d+\r\n)`)
+var clocks = regexp.MustCompile(`(seen-time\r\n|active-time\r\n|idle\r\n|inactive\r\n):\d+|():\d+(\r\n:\d+\r\n)`)
 
 // timeless leaves clocks out of a reply on groups.
 func timeless(raw, name string) string {

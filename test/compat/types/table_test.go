@@ -16,16 +16,15 @@ import (
 // comparedFlags leaves out flags about Redis's own loading, replication and logging.
 var comparedFlags = strings.Fields("write readonly denyoom admin pubsub noscript blocking fast no_auth no_multi movablekeys")
 
-// differences names the flags or the field in which a command deliberately differs from Redis 7.0.
+// differences names the flags or the field in which a command deliberately differs from Redis 7.4.
 var differences = map[string]string{
-	"exec":  "arity",                      // EXEC ONCE
-	"zrank": "arity", "zrevrank": "arity", // WITHSCORE of Redis 7.2
+	"exec": "arity", // EXEC ONCE
+	// They wait for followers, not for keys. Stored ACL rules with -@blocking keep allowing WAIT.
+	"wait": "blocking categories", "waitaof": "blocking",
 	// Users are not part of a transaction's log entry.
 	"acl|deluser": "no_multi", "acl|getuser": "no_multi", "acl|list": "no_multi", "acl|setuser": "no_multi", "acl|users": "no_multi",
 	"monitor": "no_multi",
 	"migrate": "no_multi noscript", // a log entry cannot wait for another server
-	// A command without arguments gets the error about its keys.
-	"command|getkeys": "arity", "command|getkeysandflags": "arity",
 }
 
 // row is one command in the reply to COMMAND.

@@ -1,4 +1,4 @@
-// Package types sends random commands to Redis 7.0.15 and to our server, and compares
+// Package types sends random commands to Redis 7.4 and to our server, and compares
 // what clients read, byte by byte.
 package types
 
@@ -120,21 +120,33 @@ func inOneOrder(raw string) string {
 	return raw[:1] + string(w.Bytes()[1:])
 }
 
+// startInMemory starts a server without a log, at the newest cluster version.
+func startInMemory(t *testing.T) string {
+	addr, _ := resptest.Start(t, resptest.NewMemory(), server.Config{})
+	redistest.Dial(t, "tcp", addr).Do("EVAL", "return 1", "0") // it raises the version as commands need it
+	return addr
+}
+
 func TestRepliesAreThoseOfRedis(t *testing.T) {
-	socket := redistest.Start(t)
+	socket, follower := redistest.Start(t), redistest.StartFollower(t)
 	for _, x := range append(kinds(), streams(), groups(), databases()) {
-		for way := range 4 {
-			proto, script := 2+way%2, way > 1
+		for way := range 5 {
+			proto, script, replicated := 2+way%2, way == 2 || way == 3, way == 4
 			name, commands := fmt.Sprintf("%s in version %d", x.name, proto), *many
 			if script {
 				name, commands = name+" of scripts", commands/5
 			}
+			if replicated {
+				name, commands = name+" at a follower", commands/20
+			}
 			t.Run(name, func(t *testing.T) {
-				addr, _ := resptest.Start(t, resptest.NewMemory(), server.Config{})
+				addr := follower
+				if !replicated {
+					addr = startInMemory(t)
+				}
 				theirs, ours := redistest.Dial(t, "unix", socket), redistest.Dial(t, "tcp", addr)
 				for _, l := range []*redistest.Link{theirs, ours} {
 					l.Do("HELLO", fmt.Sprint(proto))
-					l.Do("LPUSH", "a", "x") // raises the level of commands, which scripts don't
 					l.Do("FLUSHALL")
 				}
 				m := &maker{rand.New(rand.NewPCG(*seed, uint64(way)))}
@@ -143,9 +155,6 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 					args := x.draw(m)
 					if m.IntN(25) == 0 {
 						args = m.generic()
-					}
-					if args[0] == "XREAD" && slices.Contains(args, "+") {
-						continue // an error before Redis 7.4; see TestFieldTTLsAndOptionsOfRedis74
 					}
 					sent := args
 					if script {
@@ -167,8 +176,8 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 					if x.name == "places" && args[0] == "ZRANGE" {
 						want, got = rounded(want), rounded(got)
 					}
-					if want == "$3\r\nraw\r\n" && got == "$6\r\nembstr\r\n" {
-						want = got // a short string that APPEND made; we don't keep that
+					if slices.Contains(args, "OBJECT") && encodingHasHistory(want, got) {
+						want = got
 					}
 					before = append(before, fmt.Sprintf("%.200q", args))
 					if want != got {
@@ -179,6 +188,13 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 			})
 		}
 	}
+}
+
+// encodingHasHistory reports whether Redis's encoding differs from ours because of what the key held earlier:
+// a string that APPEND made, a set that had other members.
+func encodingHasHistory(theirs, ours string) bool {
+	pair := strings.Fields(theirs + ours)
+	return len(pair) == 4 && slices.Contains([]string{"raw embstr", "hashtable listpack", "listpack intset"}, pair[1]+" "+pair[3])
 }
 
 // sorted sorts the elements of a reply, each of so many values.

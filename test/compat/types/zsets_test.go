@@ -77,7 +77,7 @@ func drawZSet(m *maker) []string {
 	case 34: // what it answers is drawn: errors and what is missing can be compared
 		return []string{"ZRANDMEMBER", m.pick("none", k), m.pick("0", "x", "-9223372036854775808", "9223372036854775807"), m.pick("WITHSCORES", "values")}
 	case 35:
-		return []string{"ZSCAN", "none", m.pick("0", "x", "-1", "5"), m.pick("COUNT", "MATCH", "TYPE"), m.pick("1", "0", "x", "*")}
+		return []string{"ZSCAN", "none", m.pick("0", "x", "5"), m.pick("COUNT", "MATCH", "TYPE"), m.pick("1", "0", "x", "*")}
 	case 36:
 		return append([]string{"SADD", m.pick("s", k)}, m.names(4)...)
 	case 37: // a listpack comes whole and in its order

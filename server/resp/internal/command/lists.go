@@ -1,6 +1,7 @@
 package command
 
 import (
+	"math"
 	"strings"
 
 	wire "github.com/raftkv/raftkv/resp"
@@ -212,6 +213,9 @@ func parseListFind(r *Request) string {
 		case Is(r.Args[i], "rank"):
 			if !ok {
 				return ErrInteger
+			}
+			if n == math.MinInt64 {
+				return "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807"
 			}
 			if r.Cmd.Num = n; n == 0 {
 				return "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list"

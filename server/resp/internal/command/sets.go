@@ -66,7 +66,7 @@ func setCommands() []Spec {
 			Summary: "Get the difference between the first set and the others", Parse: allKeys(statemachine.OpSDiff),
 			Reply: replySet, uniform: true},
 		{Name: "sinterstore", Arity: -3, Flags: Write | DenyOOM,
-			Keys: KeyAt(1, RW|Update).And(KeyRange(2, -1, 1, RO|Access)), Group: "set", Since: "1.0.0",
+			Keys: KeyAt(1, OW|Update).And(KeyRange(2, -1, 1, RO|Access)), Group: "set", Since: "1.0.0",
 			Cost: "O(n·m): n members of the smallest of m sets", Syntax: "destination key [key ...]",
 			Summary: "Store the intersection of sets; returns its size", Parse: allKeys(statemachine.OpSInterStore)},
 		{Name: "sunionstore", Arity: -3, Flags: Write | DenyOOM,

@@ -54,7 +54,6 @@ const (
 	errNoTrim      = "ERR syntax error, XTRIM must be called with a trimming strategy"
 	errLimitAlone  = "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
 	errLimitExact  = "ERR syntax error, LIMIT cannot be used without the special ~ option"
-	errUnbalanced  = "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."
 	errZeroID      = "ERR The ID specified in XADD must be greater than 0-0"
 	errGroupOption = "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
 	errNoAckOption = "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
@@ -280,6 +279,15 @@ type readOptions struct {
 	keys            int // how many
 }
 
+// unbalanced returns the error for a stream without an ID.
+func unbalanced(grouped bool) string {
+	name, id := "xread", "$"
+	if grouped {
+		name, id = "xreadgroup", ">"
+	}
+	return "ERR Unbalanced '" + name + "' list of streams: for each stream key an ID or '" + id + "' must be specified."
+}
+
 // parseReadOptions reads the options of XREAD and, if grouped, XREADGROUP.
 func parseReadOptions(r *Request, grouped bool) (o readOptions, text string) {
 	o.block = -1
@@ -288,9 +296,6 @@ func parseReadOptions(r *Request, grouped bool) (o readOptions, text string) {
 		more := len(args) - 1 - i
 		switch {
 		case Is(args[i], "block") && more > 0:
-			if r.Script {
-				return o, "ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts"
-			}
 			i++
 			n, ok := wire.ParseInt(args[i])
 			switch {
@@ -311,7 +316,7 @@ func parseReadOptions(r *Request, grouped bool) (o readOptions, text string) {
 			o.count = max(n, 0)
 		case Is(args[i], "streams") && more > 0:
 			if o.streams, o.keys = i+1, more/2; more%2 != 0 {
-				return o, errUnbalanced
+				return o, unbalanced(grouped)
 			}
 		case Is(args[i], "group") && more > 1:
 			if !grouped {
