@@ -71,6 +71,9 @@ type Cluster struct {
 	// dead member of its name, and a new name becomes a voter. Set it on all nodes. A node that joins receives all
 	// data, so a cluster with a password needs tls.peer.
 	AutoJoin bool `key:"auto_join" default:"false"`
+	// MaxVersion keeps the cluster version from rising above this number while this node is a member, so that an upgrade
+	// can be rolled back. Set it with the environment variable: older releases refuse the key in a file. 0: no limit.
+	MaxVersion int `key:"max_version" default:"0" min:"0" max:"1000"`
 }
 
 // Voter is one of the first members.

@@ -17,6 +17,7 @@ func docs() map[string]string {
 		"cluster":                      "cluster configures the initial membership.",
 		"cluster.auto_join":            "auto_join lets the nodes listed in voters join without a command: a node with an empty data directory replaces the dead member of its name, and a new name becomes a voter. Set it on all nodes. A node that joins receives all data, so a cluster with a password needs tls.peer.",
 		"cluster.join":                 "join makes a node with an empty data directory wait to be added to a running cluster as a learner, instead of bootstrapping a new cluster.",
+		"cluster.max_version":          "max_version keeps the cluster version from rising above this number while this node is a member, so that an upgrade can be rolled back. Set it with the environment variable: older releases refuse the key in a file. 0: no limit.",
 		"cluster.voters":               "voters are the initial members; use the same list on every node. After bootstrap, the membership and the advertised addresses are stored in the log, but an address that you change here overrides the log. A joining node contacts these nodes. With auto_join these are also the names that may join, and edits apply without a reload.",
 		"cluster.voters[].client":      "client is its address for Redis clients.",
 		"cluster.voters[].http":        "http is its HTTP address.",

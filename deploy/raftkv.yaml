@@ -51,6 +51,8 @@ cluster:
   # nodes. A node that joins receives all data, so a cluster with a password needs tls.peer. Default
   # false.
   auto_join: false
+  # Default 0. From 0 to 1000.
+  max_version: 0
 
 # redis configures the Redis protocol server.
 redis:

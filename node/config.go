@@ -61,6 +61,9 @@ type Config struct {
 	MaxLevel  uint32
 	PeerLevel func(raft.NodeID) uint32
 	Needs     func(cmd []byte) uint32
+	// HeldLevel is the highest level that this node proposes; 0: MaxLevel. To stop other leaders
+	// too, the node must announce no higher one to them.
+	HeldLevel uint32
 
 	// ClockOffset makes the command that sets the offset from log time to wall time, which the Machine returns from
 	// a method ClockOffset() raft.Time. It requires Needs and PeerLevel. Nil: nodes exchange no clocks, and a

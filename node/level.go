@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/raftkv/raftkv/raft"
@@ -55,9 +56,17 @@ func (r *Replica) proposeLevel() {
 	r.log.Info("every member supports a newer cluster version; proposing it", "level", next)
 }
 
-// nextLevel is the newest level that the binary of every member is known to know.
+// heldLevel returns the level at which this node holds the cluster, or 0 if it does not.
+func (r *Replica) heldLevel() uint32 {
+	if held := max(r.cfg.HeldLevel, r.level.inForce); r.cfg.HeldLevel != 0 && held < r.cfg.MaxLevel {
+		return held
+	}
+	return 0
+}
+
+// nextLevel returns the newest level that every member is known to support and allow.
 func (r *Replica) nextLevel() uint32 {
-	next := r.cfg.MaxLevel
+	next := cmp.Or(r.heldLevel(), r.cfg.MaxLevel)
 	for _, m := range r.core.Status().Config.Members {
 		if m.ID != r.cfg.Raft.ID {
 			next = min(next, r.cfg.PeerLevel(m.ID))

@@ -57,6 +57,8 @@ type Status struct {
 	ClockSkewSeconds float64 `json:"clock_skew_seconds"`
 	// ClockOffsetSeconds is cluster time minus log time: the sum of all clock steps that the cluster has followed.
 	ClockOffsetSeconds float64 `json:"clock_offset_seconds"`
+	// HeldLevel is the level above which this node does not let the cluster rise; 0 if it allows MaxLevel.
+	HeldLevel uint32 `json:"held_level,omitempty"`
 	// Priority is Tuning.Priority.
 	Priority int `json:"priority,omitempty"`
 	// Joining lists the nodes that are joining automatically. Only the leader knows them.
@@ -124,7 +126,7 @@ func (r *Replica) Status() Status {
 		Ready:         r.isReady.Load(),
 		Refetch:       c.Refetch,
 		Forgotten:     c.Forgotten,
-		Level:         r.level.inForce, MaxLevel: r.cfg.MaxLevel,
+		Level:         r.level.inForce, MaxLevel: r.cfg.MaxLevel, HeldLevel: r.heldLevel(),
 		LowSpace:       r.space.Low,
 		Transfer:       idText(c.Transfer),
 		Members:        make([]MemberStatus, 0, len(c.Config.Members)),

@@ -77,7 +77,7 @@ func (d *daemon) openNode() error {
 	d.waits = resp.NewWaits(machine, d.id.ID())
 	stated := faulty(&nc, machine)
 	load := func(meta raft.SnapshotMeta, r io.Reader) error {
-		if err := checkLevel(meta.Level, raft.Durable{}, machine.MaxLevel()); err != nil {
+		if err := checkLevel(meta.Level, machine.MaxLevel()); err != nil {
 			return exit.With(exit.Damaged, err)
 		}
 		return stated.Restore(meta, r)
@@ -91,7 +91,8 @@ func (d *daemon) openNode() error {
 	if err := d.awaitOrigin(&durable); err != nil {
 		return err
 	}
-	if err := checkLevel(max(logLevel, durable.Snapshot.Level), durable, machine.MaxLevel()); err != nil {
+	dataLevel := committedLevel(max(logLevel, durable.Snapshot.Level), durable)
+	if err := checkLevel(dataLevel, machine.MaxLevel()); err != nil {
 		return exit.With(exit.Damaged, err)
 	}
 	if nc.Applied, err = d.backups.archive.observer(machine, durable); err != nil {
@@ -101,7 +102,13 @@ func (d *daemon) openNode() error {
 		nc.LongLogLevel = statemachine.LongLogLevel
 	}
 	hooks.publish()
-	nc.MaxLevel = machine.MaxLevel()
+	nc.MaxLevel, nc.HeldLevel = machine.MaxLevel(), uint32(d.cfg.Cluster.MaxVersion)
+	// A leader raises the level only as far as every member announces.
+	announced := nc.MaxLevel
+	if held := max(nc.HeldLevel, dataLevel); nc.HeldLevel != 0 && held < announced {
+		announced = held
+		d.log.Info("cluster.max_version holds the cluster version", "level", held, "supported", nc.MaxLevel)
+	}
 	nc.InForce = func(level uint32) {
 		switch {
 		case level >= statemachine.WriteOnceLevel:
@@ -133,18 +140,23 @@ func (d *daemon) openNode() error {
 	d.openLive(tap)
 	return d.transport.Start(transport.Hello{
 		Cluster: d.id.Cluster(), Node: d.id.Node(), ID: d.id.ID(), Name: d.cfg.Node.Name,
-		Boot: nc.Raft.Boot, MinLevel: 1, MaxLevel: machine.MaxLevel(),
+		Boot: nc.Raft.Boot, MinLevel: 1, MaxLevel: announced,
 	}, packets{d.node, d.peers, d.waits, backend{d}, d.peerConnected})
 }
 
-// checkLevel refuses data that a newer binary has brought to a level that this one
-// doesn't know, before anything is changed. found is the level of all but the entries in durable.
-func checkLevel(found uint32, durable raft.Durable, known uint32) error {
+// committedLevel returns the level of the data. found is the level of all but the entries in durable.
+func committedLevel(found uint32, durable raft.Durable) uint32 {
 	for _, e := range durable.Entries {
 		if e.Index <= durable.State.Commit {
 			found = max(found, statemachine.LevelOf(e))
 		}
 	}
+	return found
+}
+
+// checkLevel refuses data that a newer binary has brought to a level that this one
+// doesn't know, before anything is changed.
+func checkLevel(found, known uint32) error {
 	if found > known {
 		return fmt.Errorf("the data has cluster version %d, this binary supports up to %d: start the newer binary again; nothing was changed", found, known)
 	}
