@@ -185,6 +185,10 @@ func (r *Replica) Handle(ev Event) {
 		r.members.onTransfer(ev)
 	case TakeSnapshot:
 		r.snapshots.request(ev)
+	case rewriteSnapshot:
+		r.snapshots.rewrite(ev)
+	case discardLog:
+		r.snapshots.discard(ev)
 	case StatusQuery:
 		ev.Done(r.Status())
 	case Shutdown:

@@ -16,6 +16,7 @@ const (
 	dueOnRequest     snapshotReason = "requested"
 	dueForFollower   snapshotReason = "a follower needs a newer snapshot"
 	dueLogUnreadable snapshotReason = "the log is unreadable"
+	dueDamage        snapshotReason = "a file is damaged"
 	dueDiskSpace     snapshotReason = "it frees disk space"
 	dueLogMemory     snapshotReason = "the log fills its memory"
 	dueIdle          snapshotReason = "idle with a long log"

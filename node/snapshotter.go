@@ -43,6 +43,7 @@ type saveState struct {
 	dueBytes int
 	dueData  uint64
 
+	rewrite  bool // the requested snapshot is taken even if nothing was applied
 	running  bool
 	reason   snapshotReason
 	thawing  bool   // the running snapshot is being aborted
@@ -114,7 +115,7 @@ func dataBytesOf(m Machine) uint64 {
 // freeze starts a snapshot.
 func (sn *snapshotter) freeze(reason snapshotReason) {
 	p := &sn.save
-	p.reason = reason
+	p.reason, p.rewrite = reason, false
 	p.running, p.thawing, p.frozenAt = true, false, sn.tick
 	p.saving, p.requested = p.requested, nil
 	p.due, p.dueBytes, p.dueData = p.since, p.sinceBytes, p.dataBytes
@@ -162,6 +163,8 @@ func (sn *snapshotter) startRequested() {
 	p := &sn.save
 	switch {
 	case p.running:
+	case p.rewrite:
+		sn.freeze(dueDamage)
 	case sn.handed <= p.meta.Last.Index:
 		done := p.requested
 		p.requested = nil
