@@ -215,9 +215,8 @@ type Raft struct {
 
 // Snapshot says when the log is replaced by a snapshot. What comes first counts.
 type Snapshot struct {
-	// LogBytes is the log size that triggers a snapshot. It grows to twice the size of the last snapshot, up to half of
-	// raft.retained_bytes or that snapshot's size, whichever is more; for small entries, to half its size. From 128MiB on,
-	// the current size of the data counts too, and nodes start up to a quarter earlier so that their snapshots don't coincide.
+	// LogBytes is the log size that triggers a snapshot of a small state. For a large one the log grows longer: see
+	// Snapshots in docs/operations.md.
 	LogBytes Bytes `key:"log_bytes" default:"128MiB" min:"64KiB" max:"64GiB"`
 	// LogEntries is the number of entries that triggers a snapshot. For a large state it grows in proportion to
 	// log_bytes. Must exceed keep_entries.

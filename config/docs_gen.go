@@ -108,7 +108,7 @@ func docs() map[string]string {
 		"snapshot":                     "snapshot configures snapshots and log compaction.",
 		"snapshot.freeze_timeout":      "freeze_timeout is how long a snapshot may take for each started 4 GiB of data, before it is aborted.",
 		"snapshot.keep_entries":        "keep_entries is how many entries are retained before the snapshot, up to a quarter of log_bytes, so that a slightly lagging follower needs no snapshot.",
-		"snapshot.log_bytes":           "log_bytes is the log size that triggers a snapshot. It grows to twice the size of the last snapshot, up to half of raft.retained_bytes or that snapshot's size, whichever is more; for small entries, to half its size. From 128MiB on, the current size of the data counts too, and nodes start up to a quarter earlier so that their snapshots don't coincide.",
+		"snapshot.log_bytes":           "log_bytes is the log size that triggers a snapshot of a small state. For a large one the log grows longer: see Snapshots in docs/operations.md.",
 		"snapshot.log_entries":         "log_entries is the number of entries that triggers a snapshot. For a large state it grows in proportion to log_bytes. Must exceed keep_entries.",
 		"snapshot.overlay_bytes":       "overlay_bytes is how much memory a snapshot may hold for keys that are written meanwhile. Writes slow down to stay below it.",
 		"snapshot.step_bytes":          "step_bytes is roughly how much is encoded between applying entries. Lower values reduce request latency; higher ones finish the snapshot sooner.",

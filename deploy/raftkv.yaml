@@ -51,7 +51,9 @@ cluster:
   # nodes. A node that joins receives all data, so a cluster with a password needs tls.peer. Default
   # false.
   auto_join: false
-  # Default 0. From 0 to 1000.
+  # max_version keeps the cluster version from rising above this number while this node is a member,
+  # so that an upgrade can be rolled back. Set it with the environment variable: older releases
+  # refuse the key in a file. 0: no limit. Default 0. From 0 to 1000.
   max_version: 0
 
 # redis configures the Redis protocol server.
@@ -212,11 +214,8 @@ raft:
 
 # snapshot configures snapshots and log compaction.
 snapshot:
-  # log_bytes is the log size that triggers a snapshot. It grows to twice the size of the last
-  # snapshot, up to half of raft.retained_bytes or that snapshot's size, whichever is more; for
-  # small entries, to half its size. From 128MiB on, the current size of the data counts too, and
-  # nodes start up to a quarter earlier so that their snapshots don't coincide. Default 128MiB. From
-  # 64KiB to 64GiB.
+  # log_bytes is the log size that triggers a snapshot of a small state. For a large one the log
+  # grows longer: see Snapshots in docs/operations.md. Default 128MiB. From 64KiB to 64GiB.
   log_bytes: 128MiB
   # log_entries is the number of entries that triggers a snapshot. For a large state it grows in
   # proportion to log_bytes. Must exceed keep_entries. Default 1000000. From 10 to 1000000000.
