@@ -77,6 +77,9 @@ func (c *Client) backupNodes(ctx context.Context, o BackupOptions) ([]Member, er
 			continue
 		}
 		up[r.ID], lag[r.ID] = r.Ready || o.Stale, r.Lag
+		if r.Role == roleRefusing { // it must not stand in for the cluster at the other endpoints
+			up[r.ID] = len(c.cfg.Endpoints) == 1 || o.Node == r.Name
+		}
 		if leader = cmp.Or(r.Leader, leader); len(r.Members) > len(known) {
 			known = r.Members
 		}

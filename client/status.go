@@ -75,7 +75,7 @@ type Member struct {
 }
 
 // Status asks every node: the endpoints and the members that these name. A node
-// that can't be reached is a row with its Error. Members come first, by name. The
+// that can't be reached is a row with its Error; so is one of another cluster, with its Cluster. Members come first, by name. The
 // error is ErrNoLeader if no node answered, and the rows are still there.
 func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 	ctx, done := c.bound(ctx)
@@ -84,6 +84,9 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 	i := slices.IndexFunc(rows, func(r NodeStatus) bool { return r.Error == "" })
 	if i < 0 {
 		return rows, (&callError{op: "status", kinds: []error{ErrNotApplied, ErrNoLeader}, cause: errors.New("no node can be reached")}).ofRead()
+	}
+	if j := slices.IndexFunc(rows, func(r NodeStatus) bool { return r.Error == "" && r.Role != roleRefusing }); j >= 0 {
+		i = j
 	}
 	cluster := rows[i].Cluster
 	best := rows[i]
@@ -116,7 +119,9 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 	}
 	for j, r := range c.askAll(ctx, more) {
 		m := missing[j]
-		if r.Error == "" && r.Name == m.Name && r.Cluster == cluster && r.ID != m.ID {
+		if r.Error == "" && r.Cluster != cluster {
+			r = foreignRow(r, cluster)
+		} else if r.Error == "" && r.Name == m.Name && r.ID != m.ID {
 			r = NodeStatus{Endpoint: r.Endpoint, Error: "another node with this name answers at its address: " + r.ID}
 		}
 		if r.Error != "" {
@@ -127,13 +132,25 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 	slices.SortStableFunc(out, func(a, b NodeStatus) int { return strings.Compare(a.Name, b.Name) })
 	for _, r := range strangers {
 		if r.Error == "" {
-			r.Error = "belongs to another cluster: " + r.Cluster
+			r = foreignRow(r, cluster)
 		}
 		if !slices.ContainsFunc(out, func(o NodeStatus) bool { return o.Endpoint == r.Endpoint }) {
 			out = append(out, r)
 		}
 	}
 	return out, nil
+}
+
+// roleRefusing is the role of a node that refuses clients, because it has the address of another cluster's member.
+const roleRefusing = "refusing"
+
+// foreignRow returns the row of a node that does not belong to the cluster own.
+func foreignRow(r NodeStatus, own string) NodeStatus {
+	text := fmt.Sprintf("belongs to another cluster: %s, not %s", r.Cluster, own)
+	if r.Role == roleRefusing {
+		text += "; " + r.NotReady
+	}
+	return NodeStatus{Endpoint: r.Endpoint, Error: text, Name: r.Name, ID: r.ID, Cluster: r.Cluster}
 }
 
 // askAll asks nodes at the same time and answers in their order.

@@ -192,7 +192,7 @@ func (t *Transport) check(self Hello, w *wireHello, want raft.NodeID) *RefusedEr
 	case h.validate() != nil:
 		return refuse(RefusedBytes, "the hello has no valid identity; check that both sides run raftkv")
 	case h.Cluster != self.Cluster && t.cfg.Removed != nil && t.cfg.Removed(id):
-		return refuse(RefusedRemoved, "the cluster of node %q (%v) was recreated without it (raftkv data recover-cluster); set cluster.join: true, give it an empty data directory, and add it again: raftkv member add",
+		return refuse(RefusedRemoved, "the cluster of node %q (%v) was recreated without it (raftkv data recover-cluster), and the two may have different writes; compare them with raftkv status, and stop the nodes of the one that you give up",
 			h.Name, id)
 	case h.Cluster != self.Cluster:
 		return refuse(RefusedCluster, "node %q belongs to cluster %x, node %q to %x; check the peer addresses of both",

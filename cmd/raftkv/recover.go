@@ -223,6 +223,9 @@ func recoverCluster(w io.Writer, dir string, accept bool, minIndex raft.Index) (
 	if err := state.Rebase(base); err != nil {
 		return err
 	}
+	if err := daemon.MarkRecovered(dir); err != nil {
+		return exitWith(exitDisk, err)
+	}
 	// First the identity. Were the process to end in between, this node would be
 	// refused by the old members and would not start without a state at base: safe, and the command can be
 	// given again. The other way round it would lead a cluster of one under the old UUID.
@@ -239,8 +242,8 @@ func recoverCluster(w io.Writer, dir string, accept bool, minIndex raft.Index) (
 		return exitWith(exitDisk, fmt.Errorf("%w; run the command again", err))
 	}
 	fmt.Fprintf(w, "done      cluster %v of one voter, %s; sessions are closed, and the log continues at index %d\n\n", cluster, rec.Name, base.Index)
-	fmt.Fprintf(w, "Start it (raftkv serve), look at the data, then add nodes with empty data directories and cluster.join: true:\n"+
-		"raftkv member add NAME PEER_ADDRESS, and raftkv member promote NAME once it has caught up.\n")
+	fmt.Fprintf(w, "Start it (raftkv serve), look at the data, then start nodes with empty data directories. With cluster.auto_join they join by themselves.\n"+
+		"Otherwise set cluster.join: true, and run raftkv member add NAME PEER_ADDRESS, and raftkv member promote NAME once it has caught up.\n")
 	return nil
 }
 

@@ -151,7 +151,11 @@ func statusRows(nodes []client.NodeStatus) [][]string {
 	var rows [][]string
 	for _, s := range nodes {
 		if s.Error != "" {
-			rows = append(rows, []string{dash(s.Name), "unreachable", "-", "-", "-", "-", "-", "-", "-", "-", "-", s.Endpoint, s.Error})
+			role := "unreachable"
+			if s.Cluster != "" {
+				role = "foreign"
+			}
+			rows = append(rows, []string{dash(s.Name), role, "-", "-", "-", "-", "-", "-", "-", "-", "-", s.Endpoint, s.Error})
 			continue
 		}
 		note := "-"

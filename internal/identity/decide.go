@@ -44,7 +44,7 @@ func decide(cfg Config, rec Record, answers []answer, cluster uuid.UUID) verdict
 			if a.Self.Name == rec.Name {
 				return refuse("the peer address of node %q, %s, leads to this node itself: correct cluster.voters", a.at.Name, a.at.Peer)
 			}
-			return refuse("node %q at %s has the identity of this node: one data directory is a copy of the other; empty it", a.Self.Name, a.at.Peer)
+			return refuse("node %q at %s has the identity of this node: one data directory is a copy of the other; stop the node with the copy, and move that directory aside", a.Self.Name, a.at.Peer)
 		}
 	}
 	if v, met := meet(cfg, rec, answers); met {
@@ -75,8 +75,8 @@ func meet(cfg Config, rec Record, answers []answer) (v verdict, met bool) {
 			continue
 		}
 		if holder != nil && a.Birth.Cluster != holder.Birth.Cluster {
-			return refuse("node %q at %s belongs to cluster %v, node %q at %s to cluster %v: list nodes of one cluster only, or empty the data directories",
-				holder.at.Name, holder.at.Peer, holder.Birth.Cluster, a.at.Name, a.at.Peer, a.Birth.Cluster), true
+			return refuse("node %q at %s belongs to %s, node %q at %s to %s: decide which cluster to keep, and stop the nodes of the other or take them out of cluster.voters",
+				holder.at.Name, holder.at.Peer, Describe(holder.Birth.Cluster, holder.Contents), a.at.Name, a.at.Peer, Describe(a.Birth.Cluster, a.Contents)), true
 		}
 		holder, member, taken = a, member || a.Member, taken && a.Taken
 	}
@@ -103,9 +103,9 @@ func meet(cfg Config, rec Record, answers []answer) (v verdict, met bool) {
 		known = known || p.Name == rec.Name
 	}
 	if !known {
-		return refuse("node %q at %s belongs to cluster %v, which was bootstrapped with %s, without node %q: to add this node to it, "+
-			"set cluster.join: true; to bootstrap a new cluster, empty the data directories of its nodes",
-			holder.at.Name, holder.at.Peer, b.Cluster, strings.Join(names, ", "), rec.Name), true
+		return refuse("node %q at %s belongs to %s, which was bootstrapped with %s, without node %q: to add this node to it, "+
+			"set cluster.join: true; to bootstrap a new cluster, list only nodes without data",
+			holder.at.Name, holder.at.Peer, Describe(b.Cluster, holder.Contents), strings.Join(names, ", "), rec.Name), true
 	}
 	// A voter of that name was there, with another UUID: its disk is gone, and with
 	// it the votes that it gave. Only as a new member is it harmless.
@@ -175,7 +175,7 @@ func found(cfg Config, rec Record, answers []answer, cluster uuid.UUID) verdict 
 			continue
 		}
 		if other, ok := ids[a.Node]; ok {
-			return refuse("nodes %q and %q have one identity: one data directory is a copy of the other; empty it", other, a.at.Name)
+			return refuse("nodes %q and %q have one identity: one data directory is a copy of the other; stop the node with the copy, and move that directory aside", other, a.at.Name)
 		}
 		ids[a.Node], byName[a.at.Name] = a.at.Name, a.Node
 	}

@@ -111,6 +111,7 @@ type Identity struct {
 	seen      uuid.UUID // cluster of the members that were asked
 	members   func() raft.Configuration
 	admission func(name string) Admission
+	contents  func() Contents
 	born      chan struct{} // closed once rec.Birth is set
 }
 

@@ -244,7 +244,7 @@ func TestForeignClusterIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		err = w.run(time.Minute, Config{Self: place(4), Voters: []Place{place(1), place(9)}, Join: true})["n4"]
-		if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "list nodes of one cluster only") {
+		if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "decide which cluster to keep") {
 			t.Errorf("err = %v", err)
 		}
 	})

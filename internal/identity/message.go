@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -56,6 +56,9 @@ type reply struct {
 	Wants  uuid.UUID `json:"wants,omitzero"`   // the cluster that it asks to join automatically
 	Voters []string  `json:"voters,omitempty"` // the names of the voters in its configuration, if the asker is no member
 	Admission
+
+	TakenAt  string    `json:"taken_at,omitempty"` // with Taken: the peer address of that member
+	Contents *Contents `json:"contents,omitempty"` // nil unless the node runs
 }
 
 // versionWith returns the version of a record or message. A binary that would ignore an Origin or a Base must
@@ -145,12 +148,18 @@ func (id *Identity) describe(q request) (reply, error) {
 	if id.members != nil && r.Birth != nil && q.Node != uuid.Nil {
 		c := id.members()
 		_, r.Member = c.Find(NodeIDOf(q.Node))
-		r.Taken = !r.Member && slices.ContainsFunc(c.Members, func(m raft.Member) bool { return m.Name == q.Name })
 		for _, m := range c.Members {
+			if !r.Member && m.Name == q.Name {
+				r.Taken, r.TakenAt = true, m.Peer
+			}
 			if !r.Member && !m.Learner {
 				r.Voters = append(r.Voters, m.Name)
 			}
 		}
+	}
+	if id.contents != nil {
+		contents := id.contents()
+		r.Contents = &contents
 	}
 	if id.admission != nil && !r.Member {
 		r.Admission = id.admission(q.Name)
@@ -190,6 +199,10 @@ type Info struct {
 	Capacity int64 // see Config; 0 from an older binary
 	// WantsToJoin means that it is empty, has AutoJoin, and has found the asker's cluster at the addresses that it lists.
 	WantsToJoin bool
+
+	Contents *Contents // nil if it does not run yet, or is an older binary
+	// NamesakeAt is the peer address of a member of its cluster that has the asker's name but is not the asker.
+	NamesakeAt string
 }
 
 // Ask asks the node at a peer address who it is: for adding it to the cluster. id is the asker's.
@@ -199,9 +212,14 @@ func Ask(ctx context.Context, exchange Exchanger, id *Identity, addr string) (In
 	if err != nil {
 		return Info{}, fmt.Errorf("ask the node at %s: %w", addr, err)
 	}
-	info := Info{Node: r.Node, ID: NodeIDOf(r.Node), Place: r.Self, Empty: r.Birth == nil, Capacity: r.Capacity}
+	info := Info{Node: r.Node, ID: NodeIDOf(r.Node), Place: r.Self, Empty: r.Birth == nil, Capacity: r.Capacity, Contents: r.Contents, NamesakeAt: r.TakenAt}
 	if r.Birth != nil {
 		info.Cluster = r.Birth.Cluster
+		for _, v := range r.Birth.Voters {
+			if r.Taken && r.TakenAt == "" && v.Name == rec.Name { // an older binary gives no address
+				info.NamesakeAt = v.Peer
+			}
+		}
 	}
 	info.WantsToJoin = rec.Birth != nil && r.Wants == rec.Birth.Cluster
 	return info, nil
@@ -252,6 +270,8 @@ func send(ctx context.Context, exchange Exchanger, addr string, q request) (repl
 	switch {
 	case r.Refused:
 		return reply{}, fmt.Errorf("it says: %s: %w", r.Error, ErrRefused)
+	case strings.HasPrefix(r.Error, noDisk):
+		return reply{}, fmt.Errorf("it says: %w", &NoDiskError{r.Error})
 	case r.Error != "":
 		return reply{}, fmt.Errorf("it says: %s", r.Error)
 	}

@@ -75,8 +75,16 @@ func PendingRestore(ctx context.Context, exchange Exchanger, self Record, peers 
 	return pending
 }
 
-// AnswerWithoutData replaces Identity.Answer on a node that has not opened its data directory.
-func AnswerWithoutData([]byte) []byte {
-	b, _ := encodeMessage(reply{Version: messageVersion, Error: "waiting for the disk of node.data_dir"}) // a constant
+// noDisk begins the error with which a node answers while it waits for its disk.
+const noDisk = "waiting for the disk of node.data_dir"
+
+// NoDiskError is the answer of a node that waits for its disk.
+type NoDiskError struct{ text string }
+
+func (e *NoDiskError) Error() string { return e.text }
+
+// AnswerWithoutData replaces Identity.Answer on a node that has not opened its data directory. reason is a short phrase.
+func AnswerWithoutData(reason string) []byte {
+	b, _ := encodeMessage(reply{Version: messageVersion, Error: noDisk + colon(reason)}) // far below the limit
 	return b
 }

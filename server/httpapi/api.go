@@ -40,6 +40,8 @@ type API struct {
 	Users *access.Store
 	// Backup begins a backup of what this node has applied. nil: there are none.
 	Backup func(context.Context) (*Backup, error)
+	// OutOfService returns why everything but backups is refused, or nil. Optional.
+	OutOfService func() error
 
 	Databases     int           // that clients may use, at most statemachine.MaxDatabases; default 16
 	KeyBytes      int           // longest key; default 64 KiB
@@ -150,6 +152,10 @@ func (a *api) serveV1(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	path := r.URL.EscapedPath()
+	if f := a.outOfService(); f != nil && path != "/v1/backup" {
+		x.fail(f)
+		return
+	}
 	if path != "/v1/watch" {
 		if !a.inFlight.take(1) {
 			x.fail(busy("too many requests are in flight (%d)", a.Requests))
@@ -160,6 +166,17 @@ func (a *api) serveV1(w http.ResponseWriter, r *http.Request) {
 	if f := x.route(path); f != nil {
 		x.fail(f)
 	}
+}
+
+// outOfService returns the failure for API.OutOfService, or nil.
+func (a *api) outOfService() *failure {
+	if a.OutOfService == nil {
+		return nil
+	}
+	if err := a.OutOfService(); err != nil {
+		return &failure{status: http.StatusServiceUnavailable, code: "not_ready", text: err.Error(), outcome: node.NotApplied, retry: true}
+	}
+	return nil
 }
 
 // route runs the handler of the path and method.

@@ -158,7 +158,7 @@ func (s *watching) run() *failure {
 	}
 	s.told = s.sub.After()
 	var events []*feed.Event
-	for s.flush() {
+	for s.flush() && s.outOfService() == nil {
 		wait, stop := context.WithTimeout(ctx, s.Heartbeat)
 		var err error
 		events, err = s.sub.Next(wait, events[:0])

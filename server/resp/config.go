@@ -68,6 +68,9 @@ type Config struct {
 	Frequency func(key uint64) (count uint8, ok bool)
 	// Connected reports whether the node with this id is connected. Default: true.
 	Connected func(id string) bool
+	// OutOfService returns why the server refuses everything but RAFT STATUS and the like, or nil. It is called for
+	// every command. Optional.
+	OutOfService func() error
 	// RefreshStatus asks that Backend.Status be brought up to date soon, for WAIT. It must not block. Optional.
 	RefreshStatus func()
 	// ExportRDB writes the applied state as an RDB file to the writer that begin returns. Default: SYNC is refused.

@@ -307,6 +307,9 @@ func (c *conn) handle(args [][]byte) bool {
 	if c.overflow != nil && !c.allowedInOverflow(cmd, args[0]) {
 		return true
 	}
+	if c.srv.cfg.OutOfService != nil && !c.allowedOutOfService(cmd, args[0]) {
+		return true
+	}
 	if text != "" {
 		c.newest = c.srv.table.find(args[0])
 		c.rejected(args[0], text)

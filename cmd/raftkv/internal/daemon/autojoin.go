@@ -48,6 +48,7 @@ func (j *joiner) voter(name string) (config.Voter, bool) {
 // run follows the configuration and updates the roster until ctx ends.
 func (j *joiner) run(ctx context.Context) {
 	j.d.id.SetAdmission(j.admission)
+	j.d.id.SetContents(j.d.contents)
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 	for {
@@ -68,7 +69,7 @@ func (j *joiner) run(ctx context.Context) {
 
 // survey asks the listed addresses at which an empty node may wait.
 func (j *joiner) survey(ctx context.Context, c config.Cluster) (roster node.Roster, problems []node.JoinStatus) {
-	if !c.AutoJoin {
+	if !c.AutoJoin || j.d.refusal.Load() != nil {
 		return roster, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
@@ -95,7 +96,7 @@ func (j *joiner) survey(ctx context.Context, c config.Cluster) (roster node.Rost
 	return roster, problems
 }
 
-// candidate returns the node at a listed address if it may join. It returns neither a node nor an error for a member.
+// candidate returns the node at a listed address if it may join. It returns neither a node nor an error for a member of any cluster.
 // Errors have a stable text, because each change is logged.
 func (j *joiner) candidate(ctx context.Context, v config.Voter) (raft.Member, error) {
 	info, err := identity.Ask(ctx, j.d.transport.Exchange, j.d.id, v.Peer)
@@ -107,7 +108,7 @@ func (j *joiner) candidate(ctx context.Context, v config.Voter) (raft.Member, er
 	switch {
 	case info.Name != v.Name:
 		return raft.Member{}, fmt.Errorf("node %q answers at %s, its address in the leader's cluster.voters", info.Name, v.Peer)
-	case member:
+	case member, !info.Empty && info.Cluster != j.d.id.Cluster(): // the latter is reported as a conflict
 		return raft.Member{}, nil
 	case !info.WantsToJoin:
 		return raft.Member{}, fmt.Errorf("the node at %s does not ask to join; it needs an empty data directory and cluster.auto_join: true", v.Peer)
@@ -149,10 +150,12 @@ func (j *joiner) addTo(s *node.Status) {
 
 // admission answers a non-member that asks under a name.
 func (j *joiner) admission(name string) identity.Admission {
-	s := j.d.node.Status()
+	s := j.d.servingStatus()
 	a := identity.Admission{HasLeader: s.Leader != "" && s.SilenceSeconds == 0}
 	_, listed := j.voter(name)
 	switch {
+	case s.Role == roleRefusing:
+		a.Step = s.Name + " has met another cluster and adds no nodes; raftkv status has details"
 	case s.Role != raft.Leader.String():
 	case !j.cluster.Load().AutoJoin:
 		a.Step = fmt.Sprintf("cluster.auto_join is off at the leader, %s; turn it on at every member, or use raftkv member add", s.Name)

@@ -87,6 +87,8 @@ type daemon struct {
 	// committed is the newest committed configuration; never nil.
 	committed atomic.Pointer[raft.Configuration]
 	warnings  atomic.Pointer[[]string] // of certificates, for whoever asks for the status
+	survey    atomic.Pointer[survey]   // see lastSurvey
+	refusal   atomic.Pointer[refusal]  // nil unless the node refuses clients
 	strangers claims                   // nodes of another cluster, at the addresses of members
 	removals  claims                   // members that say that this node was removed
 	failed    chan error               // the first fault of a listener or of the fatal path
@@ -153,10 +155,10 @@ func RunOn(ctx context.Context, network transport.Network, version string, cfg c
 	if err := d.bootstrap(ctx); err != nil {
 		return unlessStopped(ctx, err)
 	}
+	d.noteData() // while a staged backup still overrides the old guard
 	if err := d.restore(); err != nil {
 		return err
 	}
-	d.noteData()
 	d.say("reading log and snapshot")
 	warnOfHeapLimit(d.log, d.usableMemory())
 	d.exitIfDiskAppeared()
@@ -170,6 +172,9 @@ func RunOn(ctx context.Context, network transport.Network, version string, cfg c
 	background, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	d.serve("tune the collector", func() error { tuneCollector(background, &pages, d.usableMemory); return nil })
+	if err := d.startSurveys(background); err != nil {
+		return err
+	}
 	var clients net.Listener
 	if err := d.whenThere(ctx, "redis.listen", cfg.Redis.Listen, func() (err error) {
 		clients, err = d.listenClients()

@@ -27,7 +27,7 @@ func (d *daemon) metrics() *prometheus.Registry {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "raftkv", Name: name, Help: help}, d.ifRunning(f)))
 	}
 	status := func(f func(node.Status) float64) func() float64 {
-		return func() float64 { return f(d.node.Status()) }
+		return func() float64 { return f(d.servingStatus()) }
 	}
 	m := func(f func(*node.Metrics) uint64) func() float64 {
 		return func() float64 { return float64(f(d.node.Metrics())) }

@@ -70,7 +70,12 @@ func (d *daemon) onRefused(id raft.NodeID, code transport.Code, advice string) {
 	switch code {
 	case transport.RefusedRemoved:
 		if d.cfg.TLS.Peer.Cert != "" || outvoted(d.node.Status(), d.removals.note(id, time.Now())) {
-			d.fail(d.removed())
+			err := d.removed()
+			if strings.Contains(advice, "recover-cluster") { // this node may have writes that the new cluster lacks
+				err = exit.With(exit.Identity, fmt.Errorf("this node was removed from the cluster by raftkv data recover-cluster, and may have writes that the new cluster "+
+					"lacks: it has %s. To let it join the new cluster, move the contents of %s aside, and replace the node as in docs/operations.md", d.describeOwn(), d.cfg.Node.DataDir))
+			}
+			d.fail(err)
 		}
 	case transport.RefusedCluster:
 		if surrounded(d.node.Status().Members, d.strangers.note(id, time.Now())) {

@@ -152,6 +152,9 @@ func (d *daemon) live() error {
 }
 
 func (d *daemon) ready() error {
+	if err := d.refusesClients(); err != nil {
+		return err
+	}
 	switch {
 	case !d.running.Load():
 		if p := d.phase.Load(); p != nil {
@@ -198,13 +201,13 @@ func (d *daemon) now() time.Time {
 
 // nodeStatus is that of the node, with what only the daemon knows.
 func (d *daemon) nodeStatus() node.Status {
-	s := d.node.Status()
+	s := d.servingStatus()
 	if !s.Ready {
 		if err := d.ready(); err != nil {
 			s.NotReady = err.Error()
 		}
 	}
-	s.Warnings = slices.Concat(s.Warnings, d.access.Warnings())
+	s.Warnings = slices.Concat(d.conflictWarnings(), s.Warnings, d.access.Warnings())
 	if w := d.warnings.Load(); w != nil {
 		s.Warnings = append(s.Warnings, *w...)
 	}
@@ -274,6 +277,9 @@ func (d *daemon) watch(ctx context.Context) {
 }
 
 func (d *daemon) statusLine() string {
+	if err := d.refusesClients(); err != nil {
+		return err.Error()
+	}
 	s := d.node.Status()
 	leader := s.LeaderName
 	if leader == "" {

@@ -46,10 +46,10 @@ func (d *daemon) serveSentinel(ctx context.Context) error {
 // election, discovery waits for the result.
 const cutOffSeconds = 1.5
 
-// cutOff reports whether this node has been without a leader for longer than an election takes.
+// cutOff reports whether this node has been without a leader for longer than an election takes, or refuses clients.
 func (d *daemon) cutOff() bool {
 	s := d.node.Status()
-	return s.SilenceSeconds >= cutOffSeconds && (s.Leader == "" || s.Leader != s.ID && !d.connected(s.Leader))
+	return d.refusal.Load() != nil || s.SilenceSeconds >= cutOffSeconds && (s.Leader == "" || s.Leader != s.ID && !d.connected(s.Leader))
 }
 
 // serveRESP serves a listener from the end of holdClients until the shutdown.

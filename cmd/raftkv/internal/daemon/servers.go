@@ -46,7 +46,7 @@ func (d *daemon) listenClients() (net.Listener, error) {
 	}
 	clients := d.clientConfig()
 	clients.Scripts, clients.Waits, clients.Ask, clients.Connected, clients.View = d.scripts, d.waits, d.peers.Ask, d.connected, d.view
-	clients.Now = d.now
+	clients.Now, clients.OutOfService = d.now, d.refusesClients
 	clients.ExportRDB, clients.RefreshStatus = d.exportRDB, d.node.RefreshStatus
 	d.clients = resp.New(clients, backend{d}, &admin{d})
 	d.peers.Answer(d.answer)
@@ -61,7 +61,7 @@ func (d *daemon) attachHTTP(c config.Config) {
 		Backend: httpBackend{d}, Feed: d.feed, Users: d.access, Backup: d.backup, Hosts: strings.Fields(c.HTTP.Hosts),
 		KeyBytes: int(c.Limits.KeyBytes), ValueBytes: int(c.Limits.ValueBytes), CommandBytes: int(c.Limits.CommandBytes),
 		Databases: c.Redis.Databases, Requests: c.HTTP.Requests, BodyBytes: int64(c.HTTP.BodyBytes), WriteTimeout: c.HTTP.WriteTimeout,
-		ResponseBytes: int64(d.shares.conversionBytes()), Pool: &d.pool,
+		ResponseBytes: int64(d.shares.conversionBytes()), Pool: &d.pool, OutOfService: d.refusesClients,
 	})
 }
 
