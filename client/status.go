@@ -122,7 +122,7 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 		if r.Error == "" && r.Cluster != cluster {
 			r = foreignRow(r, cluster)
 		} else if r.Error == "" && r.Name == m.Name && r.ID != m.ID {
-			r = NodeStatus{Endpoint: r.Endpoint, Error: "another node with this name answers at its address: " + r.ID}
+			r = NodeStatus{Endpoint: r.Endpoint, Role: "replaced", Error: "another node with this name answers at its address: " + r.ID}
 		}
 		if r.Error != "" {
 			r.Name, r.ID = m.Name, m.ID

@@ -110,7 +110,9 @@ func TestTop(t *testing.T) {
 			return true, nil
 		})
 	}
-	shows("the leader", func(s string) bool { return strings.HasPrefix(s, dead.Name+" leads") && strings.Contains(s, "CLIENTS") })
+	shows("the leader", func(s string) bool {
+		return strings.HasPrefix(s, "healthy: survives the loss of 1 node\r\n"+dead.Name+" leads") && strings.Contains(s, "CLIENTS")
+	})
 	shows("the data", func(s string) bool { return strings.Contains(s, " of 100.0MiB (0%), 2 keys, newest backup ") })
 	term.resize(50, 30)
 	shows("a table that fits", func(s string) bool {
@@ -123,7 +125,7 @@ func TestTop(t *testing.T) {
 	})
 	dead.Kill()
 	shows("the next leader", func(s string) bool {
-		return strings.Contains(s, " leads") && !strings.HasPrefix(s, dead.Name) && strings.Contains(s, dead.Name+" doesn't answer")
+		return strings.Contains(s, " leads") && !strings.Contains(s, dead.Name+" leads") && strings.HasPrefix(s, "degraded: "+dead.Name+" doesn't answer")
 	})
 	if _, err := term.side.WriteString("q"); err != nil {
 		t.Fatal(err)

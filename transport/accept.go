@@ -98,6 +98,9 @@ func (t *Transport) receive(raw net.Conn, established func()) {
 	t.counters.refused.Add(1)
 	switch r.Code {
 	case RefusedDuplicate, RefusedNotReady, RefusedSnapshot, RefusedSource: // usual, or logged where it was found
+	case RefusedTarget, RefusedSelf: // usual while this node replaces a member; the dialler can tell, and warns otherwise
+		t.log.info(fmt.Sprintf("refuse %d %s %x", r.Code, from, c.hello.ID), "peer refused: it dialled another node",
+			"from", raw.RemoteAddr().String(), "peer", raft.NodeID(c.hello.ID), "name", c.hello.Name, "dialled", raft.NodeID(c.hello.To))
 	default:
 		t.log.warn(fmt.Sprintf("refuse %d %s %x", r.Code, from, c.hello.ID), "peer refused",
 			"from", raw.RemoteAddr().String(), "peer", raft.NodeID(c.hello.ID), "name", c.hello.Name, "reason", r.Advice)

@@ -3,6 +3,7 @@ package transport
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/raftkv/raftkv/raft"
 )
@@ -182,6 +183,13 @@ func refuse(code Code, format string, args ...any) *RefusedError {
 	return &RefusedError{Code: code, Advice: fmt.Sprintf(format, args...)}
 }
 
+// leadsTo reports whether the refusal comes from a node with this name that is not the one that was dialled.
+// The text is the only place where any release gives its name.
+func (e *RefusedError) leadsTo(name string) bool {
+	return e.Code == RefusedTarget && strings.HasPrefix(e.Advice, fmt.Sprintf("this address leads to node %q ", name)) ||
+		e.Code == RefusedSelf && strings.HasPrefix(e.Advice, fmt.Sprintf("node %q ", name))
+}
+
 // check says why the owner of w may not talk to self for a purpose other than
 // exchange; nil if it may. It holds for both sides. want is the id that was
 // dialled or None.
@@ -204,7 +212,7 @@ func (t *Transport) check(self Hello, w *wireHello, want raft.NodeID) *RefusedEr
 	case want != raft.None && h.ID != want:
 		return refuse(RefusedTarget, "this address leads to node %q (%v) and not to %v; check the peer addresses", h.Name, id, want)
 	case t.cfg.Removed != nil && t.cfg.Removed(id):
-		return refuse(RefusedRemoved, "node %q (%v) was removed from the cluster; set cluster.join: true, give it an empty data directory, and add it again: raftkv member add", h.Name, id)
+		return refuse(RefusedRemoved, "node %q (%v) was removed from the cluster; it can only return with an empty data directory: see Replace a node in docs/operations.md", h.Name, id)
 	}
 	return nil
 }

@@ -243,6 +243,11 @@ func (m *manager) onDialError(err error) {
 			m.deadBoot, m.deadEpoch = r.boot, r.epoch
 		}
 		m.next = time.Now().Add(jitter(m.t.limits.RetryMin))
+	case errors.As(err, &r) && r.leadsTo(m.target.Load().name):
+		m.report(false)
+		m.backOff()
+		m.stats.refusal.Store(&r.Advice)
+		m.t.log.info("dial "+m.id.String(), "a new node with the peer's name answers at its address", "peer", m.id.String(), "addr", addr)
 	case errors.As(err, &r):
 		m.report(false)
 		m.backOff()

@@ -290,7 +290,7 @@ func (s *shell) line(ctx context.Context, line string) error {
 		_, err := fmt.Fprintln(s.out, shellHelp)
 		return err
 	case verb == "status" && len(rest) == 0:
-		return showStatus(ctx, s.c, s.out, s.output)
+		return showStatus(ctx, s.c, s.cfg, s.out, s.output, false)
 	case verb == "select" && len(rest) == 1:
 		return s.selectDB(ctx, rest[0])
 	case verb == "member":

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,8 @@ import (
 
 func newStatus() *cobra.Command {
 	var f clientFlags
-	return f.add(&cobra.Command{
+	var check bool
+	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show every node: role, term, indexes, sizes",
 		Long: "status queries every node and lists problems below the table. The table has the columns that fit the terminal,\n" +
@@ -26,18 +28,27 @@ func newStatus() *cobra.Command {
 			"LAG is how many entries a node's state is behind the highest commit index of any node. Reports may be 100 ms\n" +
 			"old, so some LAG is normal under load. It is ? if no node that answers hears a leader.\n" +
 			"Below the table are the nodes that are joining, and the leader's round-trip times; -o json has those of all nodes.\n" +
-			"Exits with status 4 if no node answers or none knows a leader.",
+			"On a terminal, and with --check, the table follows one line with the verdict: healthy, warning, degraded or unavailable.\n" +
+			"Exits with status 4 if no node answers or none knows a leader. With --check the status is 0 only if the cluster is\n" +
+			"healthy: 6 for warning and degraded, 4 for unavailable.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return f.run(cmd, func(ctx context.Context, c *client.Client) error {
-				return showStatus(ctx, c, cmd.OutOrStdout(), f.output)
+				return showStatus(ctx, c, *f.config, cmd.OutOrStdout(), f.output, check)
 			})
 		},
-	})
+	}
+	cmd.Flags().BoolVar(&check, "check", false, "exit with a nonzero status unless the cluster is healthy")
+	return f.add(cmd)
 }
 
-func showStatus(ctx context.Context, c *client.Client, w io.Writer, output string) error {
+func showStatus(ctx context.Context, c *client.Client, cfg client.Config, w io.Writer, output string, check bool) error {
 	rows, err := c.Status(ctx)
+	headline := output != outJSON && output != outPlain && (check || isTerminal(w))
+	verdict := assess(ctx, cfg, rows, check || headline)
+	if headline {
+		fmt.Fprintln(w, wrap(verdict.String(), columnsOf(w)))
+	}
 	if output == outJSON {
 		if e := printJSON(w, rows); e != nil {
 			return e
@@ -56,7 +67,16 @@ func showStatus(ctx context.Context, c *client.Client, w io.Writer, output strin
 	if err != nil {
 		return noStatus(rows, err)
 	}
+	if code := checkCode(verdict); check && code != exitOK {
+		if headline {
+			return exitWith(code, nil)
+		}
+		return exitWith(code, errors.New(verdict.String()))
+	}
 	for _, r := range rows {
+		if r.Error == "" && r.Role == live.RoleRefusing {
+			return exitWith(exitNoLeader, errors.New(r.Name+" refuses clients"))
+		}
 		if r.Error == "" && r.Leader != "" {
 			return nil
 		}
@@ -67,7 +87,7 @@ func showStatus(ctx context.Context, c *client.Client, w io.Writer, output strin
 // noMajority says which voters are missing, if too many are for a leader.
 func noMajority(rows []client.NodeStatus) string {
 	voters := 0
-	var down []string
+	var down, waiting []string
 	newest := client.NodeStatus{}
 	for _, r := range rows {
 		if r.Error == "" && r.Term >= newest.Term {
@@ -79,15 +99,24 @@ func noMajority(rows []client.NodeStatus) string {
 			continue
 		}
 		voters++
-		if !slices.ContainsFunc(rows, func(r client.NodeStatus) bool { return r.Error == "" && r.ID == m.ID }) {
+		if slices.ContainsFunc(rows, func(r client.NodeStatus) bool { return r.Role == live.RoleWaiting && r.ID == m.ID }) {
+			waiting = append(waiting, m.Name)
+		} else if !slices.ContainsFunc(rows, func(r client.NodeStatus) bool { return r.Error == "" && r.ID == m.ID }) {
 			down = append(down, m.Name)
 		}
 	}
-	few := live.TooFew(voters, len(down))
+	few := live.TooFew(voters, len(down)+len(waiting))
 	if few == "" {
 		return ""
 	}
-	return fmt.Sprintf(": %s: start %s. If they are permanently lost: raftkv data recover-cluster --help", few, live.List(down))
+	var steps []string
+	if len(down) > 0 {
+		steps = append(steps, "start "+live.List(down))
+	}
+	if len(waiting) > 0 {
+		steps = append(steps, "bring back the data of "+live.List(waiting))
+	}
+	return fmt.Sprintf(": %s: %s. If they are permanently lost: raftkv data recover-cluster --help", few, strings.Join(steps, ", and "))
 }
 
 // printStatus writes the columns that fit into a width, the most useful ones first, and
@@ -151,9 +180,9 @@ func statusRows(nodes []client.NodeStatus) [][]string {
 	var rows [][]string
 	for _, s := range nodes {
 		if s.Error != "" {
-			role := "unreachable"
-			if s.Cluster != "" {
-				role = "foreign"
+			role := cmp.Or(s.Role, "unreachable")
+			if isForeign(s) {
+				role = live.RoleForeign
 			}
 			rows = append(rows, []string{dash(s.Name), role, "-", "-", "-", "-", "-", "-", "-", "-", "-", s.Endpoint, s.Error})
 			continue

@@ -92,7 +92,7 @@ func (t *top) run(ctx context.Context, in io.Reader) error {
 	resized := time.NewTicker(topEvery / 10) // signals for that differ between systems
 	defer resized.Stop()
 	for n := 1; ; n++ {
-		v, err := t.look(ctx)
+		v, err := fetchView(ctx, t.c, t.timeout)
 		if ctx.Err() != nil {
 			return nil // that was asked for
 		}
@@ -101,7 +101,7 @@ func (t *top) run(ctx context.Context, in io.Reader) error {
 			return err
 		case err != nil:
 			t.draw(func(width int) []string {
-				return append([]string{"No node answers; retrying. q quits", ""}, strings.Split(wrap(err.Error(), width), "\n")...)
+				return append([]string{"unavailable: no node answers; retrying. q quits", ""}, strings.Split(wrap(err.Error(), width), "\n")...)
 			})
 		default:
 			if err := t.show(v, screen); err != nil {
@@ -132,12 +132,12 @@ func isReply(err error) bool {
 	return ok && e.Code() != "TRYAGAIN"
 }
 
-// look asks a node for the cluster. The client goes on with another node when that one is gone.
-func (t *top) look(ctx context.Context) (*live.View, error) {
-	ctx, cancel := context.WithTimeout(ctx, t.timeout)
+// fetchView asks a node for the cluster. The client goes on with another node when that one is gone.
+func fetchView(ctx context.Context, c *client.Client, timeout time.Duration) (*live.View, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
-		r, err := t.c.Do(ctx, "RAFT", "VIEW")
+		r, err := c.Do(ctx, "RAFT", "VIEW")
 		if err == nil && r.Kind == resp.KindError {
 			err = &client.ReplyError{Text: r.Text()}
 		}
@@ -182,7 +182,7 @@ func (t *top) show(v *live.View, screen bool) error {
 		}
 	}
 	for _, a := range v.Advice {
-		if _, err := fmt.Fprintf(t.out, "%s %s: %s\n", at, a.Level, adviceText(a)); err != nil {
+		if _, err := fmt.Fprintf(t.out, "%s %s: %s\n", at, a.Level, a.Line()); err != nil {
 			return err
 		}
 	}
@@ -234,6 +234,8 @@ func topRows(v *live.View) [][]string {
 	for _, n := range v.Nodes {
 		role := n.Role
 		switch {
+		case n.Absence != nil:
+			role = n.Absence.Role
 		case n.Silent > 0:
 			role = "silent"
 		case !n.Known && n.Role == "":
@@ -271,7 +273,8 @@ func topScreen(v *live.View, width int) []string {
 	if leader != nil {
 		first = fmt.Sprintf("%s leads, for %v", leader.Name, (time.Duration(leader.LeaderSeconds) * time.Second))
 	}
-	lines := []string{fmt.Sprintf("%s   %.0f writes/s   %.0f reads/s", first, writes, reads)}
+	lines := strings.Split(wrap(live.Judge(v).String(), width), "\n")
+	lines = append(lines, fmt.Sprintf("%s   %.0f writes/s   %.0f reads/s", first, writes, reads))
 	if v.Data != nil {
 		lines = append(lines, strings.Split(strings.TrimRight(wrap(dataText(v.Data), width), "\n"), "\n")...)
 	}
@@ -308,14 +311,14 @@ func topScreen(v *live.View, width int) []string {
 			line = "\x1b[2m" + line + "\x1b[0m"
 		case r[1] == "leader":
 			line = "\x1b[1m" + line + "\x1b[0m"
-		case r[1] == "silent":
+		case v.Nodes[k-1].Silent > 0:
 			line = "\x1b[31m" + line + "\x1b[0m"
 		}
 		lines = append(lines, line)
 	}
 	lines = append(lines, "")
 	for _, a := range v.Advice {
-		lines = append(lines, strings.Split(strings.TrimRight(wrap(adviceText(a), width), "\n"), "\n")...)
+		lines = append(lines, strings.Split(strings.TrimRight(wrap(a.Line(), width), "\n"), "\n")...)
 	}
 	return append(lines, "", cut(fmt.Sprintf("as %s sees it; q quits", v.From), width))
 }
@@ -333,17 +336,6 @@ func dataText(d *live.Data) string {
 		backup = "no backup yet"
 	}
 	return fmt.Sprintf("data %s, %s, %s, cluster version %d", size, plural(d.Keys, "key"), backup, d.Level)
-}
-
-// adviceText is what is wrong, with the command that helps.
-func adviceText(a live.Advice) string {
-	switch {
-	case a.Command == "":
-		return a.Text
-	case a.Where == "node" && a.Node != "":
-		return a.Text + " On " + a.Node + ": " + a.Command
-	}
-	return a.Text + " Type: " + a.Command
 }
 
 // cut shortens a line to a width: a longer one would wrap and move all below it.

@@ -83,7 +83,7 @@ tests:
       - {series: 'raftkv_backup_failures_total{job="kv", instance="n1"}', values: '0x300 1x10000'}
     alert_rule_test:
       - {eval_time: 1m, alertname: RaftkvNoLeader}
-      - eval_time: 2m
+      - eval_time: 3m
         alertname: RaftkvNoLeader
         exp_alerts: [{exp_labels: {severity: critical, job: kv}, exp_annotations: {summary: "kv has no leader: nothing can be written", description: "Run raftkv status. If a majority of the voters is down, start their machines."}}]
       - eval_time: 2m
@@ -94,7 +94,7 @@ tests:
         exp_alerts: [{exp_labels: {severity: warning, job: kv, instance: n3}, exp_annotations: {summary: "n3 doesn't answer", description: "On its machine: sudo systemctl status raftkv. The others keep serving while they have a quorum."}}]
       - eval_time: 5m
         alertname: RaftkvNodeBehind
-        exp_alerts: [{exp_labels: {severity: warning, job: kv, instance: n2}, exp_annotations: {summary: "n2 is 18000 entries behind", description: "If it doesn't catch up, its disk, its CPU or the network to it is too slow for the write load."}}]
+        exp_alerts: [{exp_labels: {severity: warning, job: kv, instance: n2}, exp_annotations: {summary: "n2 is at least 14400 entries behind", description: "If it doesn't catch up, its disk, its CPU or the network to it is too slow for the write load."}}]
       - eval_time: 20m
         alertname: RaftkvDiskSlow
         exp_alerts: [{exp_labels: {severity: warning, job: kv, instance: n1}, exp_annotations: {summary: "The disk of n1 is slow: p99 write latency is 235ms", description: "On its machine: iostat -x 1. Writes wait for the disks of a majority."}}]
@@ -195,3 +195,51 @@ tests:
       - eval_time: 7m
         alertname: RaftkvLogUnreadable
         exp_alerts: [{exp_labels: {severity: warning, job: kv, instance: n1}, exp_annotations: {summary: "n1 could not read its log", description: "Its log names the cause. Check its disk."}}]
+
+  - name: a busy cluster changes its leader at 70s; n1 and n2 are scraped each minute, 45s apart
+    interval: 15s
+    input_series:
+      - {series: 'raftkv_commit_index{job="kv",instance="n1"}', values: _ 22500 _ _ _ 112500 _ _ _ 202500 _ _ _ 292500 _ _ _ 382500 _ _ _}
+      - {series: 'raftkv_applied_index{job="kv",instance="n1"}', values: _ 22500 _ _ _ 112500 _ _ _ 202500 _ _ _ 292500 _ _ _ 382500 _ _ _}
+      - {series: 'raftkv_ready{job="kv",instance="n1"}', values: _ 1 _ _ _ 1 _ _ _ 1 _ _ _ 1 _ _ _ 1 _ _ _}
+      - {series: 'raftkv_is_leader{job="kv",instance="n1"}', values: _ 1 _ _ _ 0 _ _ _ 0 _ _ _ 0 _ _ _ 0 _ _ _}
+      - {series: 'raftkv_commit_index{job="kv",instance="n2"}', values: 0 _ _ _ 90000 _ _ _ 180000 _ _ _ 270000 _ _ _ 360000 _ _ _ 450000}
+      - {series: 'raftkv_applied_index{job="kv",instance="n2"}', values: 0 _ _ _ 90000 _ _ _ 180000 _ _ _ 270000 _ _ _ 360000 _ _ _ 450000}
+      - {series: 'raftkv_ready{job="kv",instance="n2"}', values: 1 _ _ _ 1 _ _ _ 1 _ _ _ 1 _ _ _ 1 _ _ _ 1}
+      - {series: 'raftkv_is_leader{job="kv",instance="n2"}', values: 0 _ _ _ 0 _ _ _ 1 _ _ _ 1 _ _ _ 1 _ _ _ 1}
+    alert_rule_test:
+      - {eval_time: 105s, alertname: RaftkvNoLeader}
+      - {eval_time: 5m, alertname: RaftkvNodeBehind}
+
+  - name: restarted nodes replay old refusals
+    interval: 1m
+    input_series:
+      - {series: 'raftkv_oom_refusals_total{job="kv",instance="n1"}', values: 9x10 4x10}
+      - {series: 'raftkv_oom_refusals_total{job="kv",instance="n2"}', values: _x8 0x2 4x10}
+      - {series: 'raftkv_ready{job="kv",instance="n2"}', values: _x8 0x2 1x10}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: RaftkvOutOfMemory}
+
+  - name: failure tolerance and joins
+    interval: 1m
+    input_series:
+      - {series: 'raftkv_failure_tolerance{job="kv",instance="n1"}', values: 1x10 0x70}
+      - {series: 'raftkv_failure_tolerance{job="kv",instance="n2"}', values: -1x80} # cut off
+      - {series: 'raftkv_voters{job="kv",instance="n1"}', values: 3x80}
+      - {series: 'raftkv_failure_tolerance{job="single",instance="s1"}', values: 0x80}
+      - {series: 'raftkv_voters{job="single",instance="s1"}', values: 1x80}
+      - {series: 'raftkv_joining_nodes{job="kv",instance="n1"}', values: 1x80}
+      - {series: 'raftkv_blocked_joins{job="kv",instance="n1"}', values: 1x10 0x70}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: RaftkvNoFailureTolerance}
+      - eval_time: 17m
+        alertname: RaftkvNoFailureTolerance
+        exp_alerts: [{exp_labels: {severity: critical, job: kv}, exp_annotations: {summary: "kv would not survive the loss of another node", description: "raftkv status --check names the problem and the next step."}}]
+      - eval_time: 6m
+        alertname: RaftkvJoinStuck
+        exp_alerts: [{exp_labels: {severity: warning, job: kv}, exp_annotations: {summary: "A node cannot join kv", description: "raftkv status says what it waits for."}}]
+      - {eval_time: 30m, alertname: RaftkvJoinStuck}
+      - {eval_time: 30m, alertname: RaftkvJoinSlow}
+      - eval_time: 75m
+        alertname: RaftkvJoinSlow
+        exp_alerts: [{exp_labels: {severity: warning, job: kv}, exp_annotations: {summary: "A node has been joining kv for an hour", description: "raftkv status says what it waits for."}}]

@@ -33,7 +33,9 @@ func advise(nodes []Node) (all []Advice) {
 		all = append(all, Advice{Level: level, Node: node, Text: fmt.Sprintf(format, args...), Command: command, Where: where})
 	}
 	var voters int
-	var down []string
+	var down, stopped []string // voters that are silent; those without a known reason
+	var reasons string         // of the others
+	autoJoin := false
 	var slow []string // with a slow disk
 	var slowest float64
 	leader := false
@@ -45,6 +47,16 @@ func advise(nodes []Node) (all []Advice) {
 			if silent {
 				down = append(down, n.Name)
 			}
+			if n.Absence != nil {
+				reasons += " " + n.Absence.sentence()
+			} else if silent {
+				stopped = append(stopped, n.Name)
+			}
+		}
+		autoJoin = autoJoin || n.AutoJoin
+		if n.Role == RoleRefusing {
+			add(bad, n.Name, "", "", "%s.", n.NotReady)
+			return all
 		}
 		leader = leader || !silent && n.Role == "leader"
 		if !silent && n.Known {
@@ -53,15 +65,23 @@ func advise(nodes []Node) (all []Advice) {
 	}
 	few := TooFew(voters, len(down))
 	switch {
+	case few != "" && len(stopped) == 0:
+		add(bad, "", "", "", "%s: nothing can be written.%s", few, reasons)
 	case few != "":
-		add(bad, "", there, "sudo systemctl start raftkv", "%s: nothing can be written. Start %s.", few, List(down))
+		add(bad, "", there, "sudo systemctl start raftkv", "%s: nothing can be written.%s Start %s.", few, reasons, List(stopped))
 	case !leader:
 		add(bad, "", here, "raftkv status", "No node leads at present. An election takes a second at most; if it doesn't end, look at the nodes' logs.")
 	}
 	for _, n := range nodes {
 		switch {
 		case n.Silent > 0:
-			if few == "" {
+			switch {
+			case few != "":
+			case n.Absence != nil:
+				add(bad, n.Name, "", "", "%s", n.Absence.sentence())
+			case !n.Learner && slices.ContainsFunc(nodes, func(o Node) bool { return o.Name == n.Name && o.Learner && o.Silent == 0 }):
+				add(warning, n.Name, "", "", "%s is being replaced: the new node gets the vote once it has caught up.", n.Name)
+			default:
 				add(bad, n.Name, there, "sudo systemctl status raftkv", "%s doesn't answer. The others continue without it.", n.Name)
 			}
 			continue
@@ -70,6 +90,8 @@ func advise(nodes []Node) (all []Advice) {
 			continue
 		}
 		switch {
+		case n.AutoJoin && strings.Contains(n.Fence, "remove"):
+			add(bad, n.Name, "", "", "%s takes no part in elections: its disk is an older copy. Stop it, move its data aside and start it: it joins again automatically.", n.Name)
 		case n.Fence != "" && strings.Contains(n.Fence, "remove"):
 			add(bad, n.Name, here, "raftkv member remove "+n.Name, "%s takes no part in elections: its disk is an older copy. Remove it, and let it join again with an empty directory.", n.Name)
 		case n.Fence != "":
@@ -96,9 +118,18 @@ func advise(nodes []Node) (all []Advice) {
 				n.Name, bytesText(n.MemoryUsed), bytesText(n.MemoryLimit))
 		}
 		behind := commit - min(commit, n.Applied)
+		if n.Ready { // the reports of other nodes may be newer
+			behind = n.Commit - min(n.Commit, n.Applied)
+		}
 		switch {
 		case n.Refetch || behind >= farBehind:
 			add(hint, n.Name, here, "raftkv status", "%s is catching up: it is %d entries behind.", n.Name, behind)
+		case n.NotReady != "" && !n.Ready:
+			if leader && !n.Full { // else the cause is already listed
+				add(warning, n.Name, "", "", "%s is not ready: %s.", n.Name, n.NotReady)
+			}
+		case n.Learner && n.AutoJoin:
+			add(hint, n.Name, "", "", "%s has caught up, and the leader gives it a vote automatically.", n.Name)
 		case n.Learner:
 			add(hint, n.Name, here, "raftkv member promote "+n.Name, "%s has caught up and has no vote yet.", n.Name)
 		}
@@ -110,7 +141,11 @@ func advise(nodes []Node) (all []Advice) {
 	default:
 		add(warning, "", there, "iostat -x 1", "The disks of %s are slow: p99 write latency is up to %.0f ms.", List(slow), slowest)
 	}
-	if voters > 1 && voters%2 == 0 {
+	switch {
+	case voters == 0 || voters%2 == 1:
+	case autoJoin:
+		add(hint, "", "", "", "%d voters tolerate no more failures than %d would: list an odd number in cluster.voters, and start them all.", voters, voters-1)
+	default:
 		add(hint, "", here, "raftkv member add NAME ADDRESS:6480", "%d voters tolerate no more failures than %d would: add one.", voters, voters-1)
 	}
 	if text := upgrade(nodes); text != "" {
@@ -120,6 +155,8 @@ func advise(nodes []Node) (all []Advice) {
 	slices.SortStableFunc(all, func(a, b Advice) int { return slices.Index(order, a.Level) - slices.Index(order, b.Level) })
 	return all
 }
+
+func (a *Absence) sentence() string { return a.Name + " is " + a.Text + "." }
 
 // upgrade describes a rolling upgrade that has not reached all nodes; empty: there is none.
 func upgrade(nodes []Node) string {

@@ -35,6 +35,8 @@ type Config struct {
 	Connected func(raft.NodeID) bool
 	// Older reports whether a node is connected and runs a version that answers no questions.
 	Older func(raft.NodeID) bool
+	// Absent returns View.Absent. Optional.
+	Absent func() []Absence
 }
 
 // Sample is what a node has counted since its start, and how much it has of what it needs.
@@ -45,6 +47,7 @@ type Sample struct {
 	DiskFree, MemoryUsed, MemoryLimit uint64 // bytes; 0: not known
 	Keys                              int
 	Backups                           Backups
+	AutoJoin                          bool // see Own
 }
 
 // Live shows the cluster. Its methods may be called from any goroutine.
@@ -202,6 +205,10 @@ func (l *Live) look() bool {
 	st := l.cfg.Status()
 	messages, place := l.cfg.Tap.notes.since(l.placeNow())
 	own := l.own(st)
+	var absent []Absence
+	if l.cfg.Absent != nil {
+		absent = l.cfg.Absent()
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
@@ -210,7 +217,7 @@ func (l *Live) look() bool {
 		return false
 	}
 	l.place = place
-	v := View{Seq: l.view.Seq + 1, From: st.Name, Cluster: st.Cluster, Nodes: []Node{}, Messages: []Message{}, Advice: []Advice{}}
+	v := View{Seq: l.view.Seq + 1, From: st.Name, Cluster: st.Cluster, Nodes: []Node{}, Messages: []Message{}, Advice: []Advice{}, Absent: absent}
 	waits := false
 	for _, m := range st.Members {
 		o := l.others[m.ID]
@@ -232,6 +239,9 @@ func (l *Live) look() bool {
 		n := Node{ID: m.ID, Name: m.Name, Client: m.Client, HTTP: m.HTTP, Learner: m.Learner, Known: o.known, Own: o.own}
 		if quiet := now.Sub(o.at); quiet > silence || quiet > 0 && !o.known && !l.is(l.cfg.Connected, m.ID) {
 			n.Silent = quiet.Seconds()
+			if i := slices.IndexFunc(absent, func(a Absence) bool { return a.Name == m.Name }); i >= 0 {
+				n.Absence = &absent[i]
+			}
 		}
 		if !o.known && m.ID == st.Leader { // this much its followers know
 			n.Own = Own{Role: "leader", Leader: m.ID, LeaderSeconds: st.LeaderSeconds, Term: st.Term}
@@ -242,7 +252,7 @@ func (l *Live) look() bool {
 			e.From = m.ID
 			v.Messages = append(v.Messages, e)
 		}
-		waits = waits || !o.known && !l.is(l.cfg.Older, m.ID)
+		waits = waits || !o.known && n.Silent == 0 && !l.is(l.cfg.Older, m.ID)
 		if !waits || l.encoded != nil || now.Sub(l.since) >= settle {
 			o.messages = nil
 		}
@@ -252,7 +262,12 @@ func (l *Live) look() bool {
 	}
 	slices.SortFunc(v.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	v.Advice = append(v.Advice, advise(v.Nodes)...)
-	v.Data = dataOf(v.Nodes)
+	for _, a := range absent {
+		if a.Role == RoleWaiting && !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Name == a.Name }) {
+			v.Advice = append(v.Advice, Advice{Level: hint, Node: a.Name, Text: a.sentence()})
+		}
+	}
+	v.Data, v.Verdict = dataOf(v.Nodes), Judge(&v)
 	l.view, l.encoded = v, encode(v)
 	close(l.changed)
 	l.changed = make(chan struct{})
@@ -302,6 +317,9 @@ const question = "live "
 
 // Answer answers the Live of another node. ok is false if the question is for somebody else.
 func (l *Live) Answer(q []byte) (b []byte, ok bool) {
+	if string(q) == fitQuestion {
+		return l.answerFit(), true
+	}
 	rest, ok := bytes.CutPrefix(q, []byte(question))
 	if !ok {
 		return nil, false
@@ -313,19 +331,25 @@ func (l *Live) Answer(q []byte) (b []byte, ok bool) {
 	return encode(a), true
 }
 
-// own is what this node tells of itself.
-func (l *Live) own(st node.Status) Own {
-	o := Own{
+// ownState returns the part of Own that comes from the node's status.
+func ownState(st node.Status) *Own {
+	o := &Own{
 		Version: st.Version, Role: st.Role, Leader: st.Leader, LeaderSeconds: st.LeaderSeconds, Term: st.Term,
 		First: st.LogFirstIndex, Last: st.LastIndex, Stable: st.StableIndex, Commit: st.CommitIndex, Applied: st.AppliedIndex,
 		LogBytes: st.LogBytes, SnapshotBytes: st.SnapshotBytes,
-		Ready: st.Ready, Fence: st.Fence, Refetch: st.Refetch, Differ: len(st.Differ) > 0, UptimeSeconds: st.UptimeSeconds, Warnings: st.Warnings,
+		Ready: st.Ready, NotReady: st.NotReady, Fence: st.Fence, Refetch: st.Refetch, Differ: len(st.Differ) > 0, UptimeSeconds: st.UptimeSeconds, Warnings: st.Warnings,
 	}
 	for _, m := range st.Members {
 		if m.ID == st.ID {
 			o.Low, o.Full = m.Low, m.Full
 		}
 	}
+	return o
+}
+
+// own is what this node tells of itself.
+func (l *Live) own(st node.Status) Own {
+	o := *ownState(st)
 	l.mu.Lock()
 	samples := slices.Clone(l.samples)
 	l.mu.Unlock()
@@ -334,6 +358,7 @@ func (l *Live) own(st node.Status) Own {
 	}
 	s := samples[len(samples)-1]
 	o.Clients, o.DiskFree, o.MemoryUsed, o.MemoryLimit = s.Clients, s.DiskFree, s.MemoryUsed, s.MemoryLimit
+	o.AutoJoin = s.AutoJoin
 	o.Data = &Data{Bytes: st.DataBytes, LimitBytes: st.DataLimitBytes, Keys: s.Keys, Level: st.Level, MaxLevel: st.MaxLevel, Backups: s.Backups}
 	was := samples[max(0, len(samples)-1-window)]
 	o.Disk, o.Quorum = latency(s.Disk.Minus(samples[0].Disk)), latency(s.Quorum.Minus(was.Quorum)) // a disk has its moments

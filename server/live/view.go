@@ -8,8 +8,26 @@ type View struct {
 	Nodes    []Node    `json:"nodes"` // the members, by name
 	Messages []Message `json:"messages"`
 	Advice   []Advice  `json:"advice"` // the most urgent first
+	Verdict  Verdict   `json:"verdict"`
+	// Absent lists the members and listed voters that are not connected for a known reason.
+	Absent []Absence `json:"absent,omitempty"`
 	// Data comes from the most up-to-date node that answers; nil if none reports it.
 	Data *Data `json:"data,omitempty"`
+}
+
+// Roles of nodes that take no part in the cluster.
+const (
+	RoleWaiting  = "waiting"  // for its disk, or to join
+	RoleForeign  = "foreign"  // its address answers as another cluster
+	RoleRefusing = "refusing" // its own word for that, if it refuses clients
+)
+
+// Absence explains a node that runs, but takes no part in the cluster.
+type Absence struct {
+	Name   string `json:"name"`
+	Client string `json:"client,omitempty"` // host:port
+	Role   string `json:"role"`             // RoleWaiting or RoleForeign
+	Text   string `json:"text"`             // follows "NAME is", and has the next step
 }
 
 // Data describes the replicated state as one node has it.
@@ -66,6 +84,8 @@ type Node struct {
 	// Known is false while it has told nothing yet, or runs a version that can't. What follows then
 	// says at most that it leads.
 	Known bool `json:"known"`
+	// Absence is set if the reason for its silence is known.
+	Absence *Absence `json:"absence,omitempty"`
 	Own
 }
 
@@ -84,6 +104,8 @@ type Own struct {
 	LogBytes      int     `json:"log_bytes"`
 	SnapshotBytes uint64  `json:"snapshot_bytes"`
 	Ready         bool    `json:"ready"`
+	NotReady      string  `json:"not_ready,omitempty"` // why
+	AutoJoin      bool    `json:"auto_join,omitempty"` // it is listed in cluster.voters, with cluster.auto_join
 	Fence         string  `json:"fence,omitempty"`
 	Refetch       bool    `json:"refetch,omitempty"`
 	Differ        bool    `json:"differ,omitempty"`
@@ -139,4 +161,15 @@ type Advice struct {
 	Text    string `json:"text"`
 	Command string `json:"command,omitempty"`
 	Where   string `json:"where,omitempty"` // the command is typed: here (where raftkv reaches the cluster) or on the node's machine
+}
+
+// Line returns the text with its command.
+func (a Advice) Line() string {
+	switch {
+	case a.Command == "":
+		return a.Text
+	case a.Where == there && a.Node != "":
+		return a.Text + " On " + a.Node + ": " + a.Command
+	}
+	return a.Text + " Type: " + a.Command
 }

@@ -1,9 +1,11 @@
 # Alert rules for raftkv. Each cluster is one job of Prometheus: rules compare the nodes of a job.
+# Nodes are scraped at different moments, so no rule may assume that samples of two nodes are equally old.
 groups:
   - name: raftkv
     rules:
       - alert: RaftkvNoLeader
-        expr: sum by (job) (raftkv_is_leader) == 0
+        # After a change of leader, the samples can show none for a whole scrape interval. Followers are ready then.
+        expr: sum by (job) (raftkv_is_leader) == 0 unless max by (job) (raftkv_ready) == 1
         for: 15s # an election takes a second at most
         labels: {severity: critical}
         annotations:
@@ -19,6 +21,30 @@ groups:
         annotations:
           summary: "No node of {{ $labels.job }} answers"
           description: "The whole cluster is down, or Prometheus cannot reach it."
+
+      - alert: RaftkvNoFailureTolerance
+        expr: max by (job) (raftkv_failure_tolerance) < 1 and max by (job) (raftkv_voters) > 1
+        for: 5m # longer than a restart
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} would not survive the loss of another node"
+          description: "raftkv status --check names the problem and the next step."
+
+      - alert: RaftkvJoinStuck
+        expr: max by (job) (raftkv_blocked_joins) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node cannot join {{ $labels.job }}"
+          description: "raftkv status says what it waits for."
+
+      - alert: RaftkvJoinSlow
+        expr: max by (job) (raftkv_joining_nodes) > 0 unless max by (job) (raftkv_blocked_joins) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "A node has been joining {{ $labels.job }} for an hour"
+          description: "raftkv status says what it waits for."
 
       - alert: RaftkvClockSkew
         expr: abs(raftkv_clock_skew_seconds) > 1
@@ -67,11 +93,12 @@ groups:
           description: "On its machine: sudo systemctl status raftkv. The others keep serving while they have a quorum."
 
       - alert: RaftkvNodeBehind
-        expr: max by (job) (raftkv_commit_index) - on (job) group_right () raftkv_applied_index > 5000
+        # Entries that were committed a minute ago. The offset must be at least the scrape interval.
+        expr: max by (job) (raftkv_commit_index offset 1m) - on (job) group_right () raftkv_applied_index > 5000
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is {{ $value | printf \"%.0f\" }} entries behind"
+          summary: "{{ $labels.instance }} is at least {{ $value | printf \"%.0f\" }} entries behind"
           description: "If it doesn't catch up, its disk, its CPU or the network to it is too slow for the write load."
 
       - alert: RaftkvDiskSlow
@@ -91,7 +118,8 @@ groups:
           description: "Writes are refused once a majority is low on space. Free space, or give it a larger disk."
 
       - alert: RaftkvDiskFills
-        expr: predict_linear(raftkv_disk_free_bytes[6h], 86400) < 0
+        # Needs an hour of history: the log of a new node grows until its first snapshot.
+        expr: predict_linear(raftkv_disk_free_bytes[6h], 86400) < 0 and count_over_time(raftkv_disk_free_bytes[5h] offset 1h)
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -106,7 +134,8 @@ groups:
           description: "At the limit, writes are refused. Delete keys or add memory: see docs/memory.md."
 
       - alert: RaftkvOutOfMemory
-        expr: max by (job) (increase(raftkv_oom_refusals_total[5m])) > 0
+        # A node that replays its log after a restart counts old refusals again.
+        expr: max by (job) (increase(raftkv_oom_refusals_total[5m]) unless resets(raftkv_oom_refusals_total[5m]) > 0 unless min_over_time(raftkv_ready[5m]) == 0) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} refuses writes with OOM"

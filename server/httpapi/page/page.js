@@ -103,7 +103,11 @@ function show(next) {
 // leaderOf is who leads the newest term. One that was cut off may not know of the end of its own yet.
 const leaderOf = (v) => v.nodes.filter((n) => !n.silent && n.role === 'leader').sort((a, b) => b.term - a.term)[0];
 
-function headline(title, text) {
+// Without a current view there is no verdict.
+function headline(title, text, verdict) {
+  const line = verdict ? `${verdict.state}: ${verdict.text}` : '';
+  if ($('verdict').textContent !== line) $('verdict').textContent = line;
+  $('verdict').className = verdict?.state ?? '';
   if ($('headline').textContent !== title) $('headline').textContent = title;
   if ($('subline').textContent !== text) $('subline').textContent = text;
 }
@@ -112,8 +116,8 @@ function tellHeadline(v, leader) {
   const up = v.nodes.filter((n) => !n.silent).length;
   const all = v.nodes.length;
   const answer = up === all ? (all === 1 ? 'Single node: the data is not replicated.' : `All ${all} nodes answer.`) : `${up} of ${all} nodes answer.`;
-  if (leader) headline(`${leader.name} leads`, `For ${span(leader.leader_seconds)}, in term ${number(leader.term)}. ${answer}`);
-  else headline('No leader', `Writes and reads wait for an election. ${answer}`);
+  if (leader) headline(`${leader.name} leads`, `For ${span(leader.leader_seconds)}, in term ${number(leader.term)}. ${answer}`, v.verdict);
+  else headline('No leader', `Writes and reads wait for an election. ${answer}`, v.verdict);
   document.title = `${leader ? `${leader.name} leads` : 'No leader'} · raftkv`;
 }
 
@@ -206,6 +210,8 @@ function addLane(n) {
 }
 
 function roleOf(n) {
+  if (n.absence) return n.absence.role === 'waiting' ? 'waiting' : 'another cluster';
+  if (n.role === 'refusing') return 'refuses clients';
   if (n.silent) return n.known ? `silent for ${span(n.silent)}` : 'doesn’t answer';
   if (n.role === 'leader') return 'leads';
   if (!n.known) return 'no status yet';

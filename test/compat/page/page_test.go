@@ -102,6 +102,7 @@ func TestPageShowsAnElection(t *testing.T) {
 	}
 	b.until("the leader is named", headline(leader.Name))
 	b.until("three nodes are shown", "document.querySelectorAll('.lane:not(.silent)').length === 3")
+	b.until("the verdict is shown", "document.getElementById('verdict').textContent === 'healthy: survives the loss of 1 node'")
 	const last = "Number(document.querySelector('.lane.leader .facts b').textContent.replaceAll(',', ''))"
 	was := eval[float64](b, last)
 	b.until("the log grows", fmt.Sprintf("%s > %v", last, was+10))

@@ -92,6 +92,7 @@ func TestSingleNodeAtAMembersAddressRefusesClients(t *testing.T) {
 			t.Errorf("a client that tries n1 first reads %q, %v", v, err)
 		}
 		c.until("n2 to report the conflict", func() bool { _, body := n2.get("/status"); return strings.Contains(body, stray) })
+		c.awaitVerdict("degraded: n1 is running as cluster " + stray)
 		rows, err := all.Status(t.Context())
 		c.must(err)
 		if len(rows) != 3 || rows[0].Role != "" || rows[1].Cluster != genuine {
@@ -231,7 +232,7 @@ func TestNodeNeverJoinsWithoutItsVolume(t *testing.T) {
 			wantAll(t, "the error", n.process.Load().err.Error(), "is not mounted")
 		}
 		n.start(settings...)
-		time.Sleep(5 * time.Second)
+		c.awaitVerdict("degraded: " + n.name + " is waiting for the disk of node.data_dir: its volume is not mounted")
 		mount(n.dataDir())
 		c.ready()
 		if got := n.status().ID; got != id {

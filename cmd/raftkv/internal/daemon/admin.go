@@ -49,6 +49,9 @@ func (a *admin) AddMember(ctx context.Context, name, peer string, dryRun bool) (
 	if err := identity.Adopt(ctx, a.d.transport.Exchange, a.d.id, peer, info.Node, name); err != nil {
 		return "", fmt.Errorf("%s was added as a learner, but does not know it: %w; run the command again", name, err)
 	}
+	if a.d.joiner.joinsItself(name) {
+		return fmt.Sprintf("added %s (%v) as a learner; it gets its vote automatically once it has caught up", name, m.ID), nil
+	}
 	return fmt.Sprintf("added %s (%v) as a learner; promote it when it has caught up: raftkv member promote %s", name, m.ID, name), nil
 }
 
@@ -82,6 +85,9 @@ func (a *admin) Remove(ctx context.Context, name string, dryRun bool) (string, e
 	}
 	if dryRun {
 		return fmt.Sprintf("would remove %s (%v)", name, m.ID), nil
+	}
+	if a.d.joiner.joinsItself(m.Name) {
+		return fmt.Sprintf("removed %s (%v); its data directory cannot be reused; while cluster.voters lists it, it joins again if it is started with an empty one", name, m.ID), nil
 	}
 	return fmt.Sprintf("removed %s (%v); its data directory cannot be reused; to add the node again, set cluster.join: true there, and start it with an empty one", name, m.ID), nil
 }

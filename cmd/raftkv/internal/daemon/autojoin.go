@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/internal/identity"
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/raft"
+	"github.com/raftkv/raftkv/server/live"
 )
 
 // joiner is the daemon's part of cluster.auto_join. While the node leads, it looks for empty nodes at the addresses
@@ -21,6 +22,8 @@ type joiner struct {
 	d *daemon
 	// cluster is the section in force. The node's loop reads it, and must not wait for Control.
 	cluster atomic.Pointer[config.Cluster]
+	// wasAsked is set by each request of a non-member, and cleared by the next survey.
+	wasAsked atomic.Bool
 
 	mu       sync.Mutex
 	askedAt  map[string]time.Time // by listed name: when a non-member last asked under it
@@ -43,6 +46,35 @@ func (j *joiner) voter(name string) (config.Voter, bool) {
 		return voters[i], true
 	}
 	return config.Voter{}, false
+}
+
+// joinsItself reports whether the node with this name joins and gets its vote without a command.
+func (j *joiner) joinsItself(name string) bool {
+	_, listed := j.voter(name)
+	return listed && j.cluster.Load().AutoJoin
+}
+
+// counts returns how many nodes are joining or wait to, and how many of them need an operator. Only the leader knows.
+func (j *joiner) counts(s node.Status) (joining, blocked int) {
+	if s.Role != raft.Leader.String() {
+		return 0, 0
+	}
+	j.addTo(&s)
+	isBlocked := map[string]bool{}
+	for _, c := range j.d.lastSurvey().contacts {
+		if c.err == nil && c.info.Empty {
+			isBlocked[c.Name] = true // unless the leader has a step for it
+		}
+	}
+	for _, step := range s.Joining {
+		isBlocked[step.Name] = step.Blocked
+	}
+	for _, b := range isBlocked {
+		if b {
+			blocked++
+		}
+	}
+	return len(isBlocked), blocked
 }
 
 // run follows the configuration and updates the roster until ctx ends.
@@ -150,11 +182,12 @@ func (j *joiner) addTo(s *node.Status) {
 
 // admission answers a non-member that asks under a name.
 func (j *joiner) admission(name string) identity.Admission {
+	j.wasAsked.Store(true)
 	s := j.d.servingStatus()
 	a := identity.Admission{HasLeader: s.Leader != "" && s.SilenceSeconds == 0}
 	_, listed := j.voter(name)
 	switch {
-	case s.Role == roleRefusing:
+	case s.Role == live.RoleRefusing:
 		a.Step = s.Name + " has met another cluster and adds no nodes; raftkv status has details"
 	case s.Role != raft.Leader.String():
 	case !j.cluster.Load().AutoJoin:

@@ -25,9 +25,6 @@ import (
 // conflictFile is the small file in the data directory that keeps a refusal across restarts, and its kind.
 const conflictFile = "conflict"
 
-// roleRefusing replaces the Raft role in the status of a node that refuses clients.
-const roleRefusing = "refusing"
-
 // foreignCluster is another cluster, as its nodes have described it.
 type foreignCluster struct {
 	ID       uuid.UUID          `json:"id"`
@@ -182,7 +179,7 @@ func (d *daemon) contents() identity.Contents {
 func (d *daemon) servingStatus() node.Status {
 	s := d.node.Status()
 	if d.refusal.Load() != nil {
-		s.Role, s.Leader, s.LeaderName, s.Ready = roleRefusing, "", "", false
+		s.Role, s.Leader, s.LeaderName, s.Ready = live.RoleRefusing, "", "", false
 	}
 	return s
 }

@@ -153,14 +153,14 @@ func (d *daemon) awaitData(ctx context.Context) error {
 			}
 		}
 		expired := time.Since(began) >= guardTimeout
-		if fault.empty && t != nil {
-			o, hasLeader := d.askVoters(ctx, t, expired && d.cfg.Cluster.AutoJoin)
-			if hasLeader {
+		if t != nil { // also without the volume: being asked makes the others look for this node
+			switch o, hasLeader := d.askVoters(ctx, t, expired && d.cfg.Cluster.AutoJoin); {
+			case !fault.empty:
+			case hasLeader:
 				d.log.Warn("the disk of node.data_dir did not appear; joining the cluster as a new node", "dir", dir)
 				d.diskLost = true
 				return nil
-			}
-			if o != nil {
+			case o != nil:
 				d.log.Info("another voter is restoring a backup; bootstrapping with an empty data directory", "backup", o.String())
 				return nil
 			}
@@ -200,7 +200,10 @@ func (d *daemon) askVoters(ctx context.Context, t *transport.Transport, forLeade
 			peers = append(peers, v.Peer)
 		}
 	}
-	self, _ := identity.Read(d.cfg.Node.DataDir) // there is one only after an interrupted bootstrap
+	self, _ := identity.Read(d.cfg.Node.DataDir) // there is one after an interrupted bootstrap
+	if self.Birth != nil {
+		self = identity.Record{} // it is on the wrong disk
+	}
 	return identity.PendingRestore(ctx, t.Exchange, self, peers), forLeader && identity.HasLeader(ctx, t.Exchange, peers)
 }
 

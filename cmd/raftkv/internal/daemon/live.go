@@ -11,7 +11,7 @@ import (
 
 // openLive makes what shows the cluster to people.
 func (d *daemon) openLive(tap *live.Tap) {
-	d.cluster = live.New(live.Config{Status: d.nodeStatus, Sample: d.sample, Tap: tap, Ask: d.peers.AskOne, Connected: d.peers.Connected, Older: d.peers.Older})
+	d.cluster = live.New(live.Config{Status: d.nodeStatus, Sample: d.sample, Tap: tap, Ask: d.peers.AskOne, Connected: d.peers.Connected, Older: d.peers.Older, Absent: d.absences})
 }
 
 // view is the cluster as it is now, for the page and raftkv top.
@@ -44,7 +44,7 @@ func (d *daemon) sample() live.Sample {
 	return live.Sample{
 		Disk: m.WriteTime.Counts(), Quorum: m.CommitTime.Counts(), Read: read, Write: write,
 		Clients: d.clients.Connections(), DiskFree: free, MemoryUsed: usedMemory(), MemoryLimit: d.usableMemory(),
-		Keys: d.limit.memory().Keys, Backups: d.backups.summary(time.Now()),
+		Keys: d.limit.memory().Keys, Backups: d.backups.summary(time.Now()), AutoJoin: d.joiner.joinsItself(d.cfg.Node.Name),
 	}
 }
 

@@ -46,12 +46,23 @@ func (d *daemon) metrics() *prometheus.Registry {
 	reg.MustRegister(d.backups)
 	gauge("is_leader", "1 while this node leads.", status(func(s node.Status) float64 { return flag(s.Role == "leader") }))
 	gauge("ready", "1 while this node can serve linearizable reads.", status(func(s node.Status) float64 { return flag(s.Ready) }))
+	gauge("voters", "Members with a vote.", status(func(s node.Status) (n float64) {
+		for _, m := range s.Members {
+			n += flag(!m.Learner)
+		}
+		return n
+	}))
+	gauge("failure_tolerance", "Further voters that may fail without costing the quorum, as this node sees it; -1 without a quorum. Voters that are fenced, not ready or out of disk space count as failed.",
+		func() float64 { return float64(d.lastSurvey().tolerance) })
+	gauge("joining_nodes", "On the leader: nodes that are joining, or wait to.", status(func(s node.Status) float64 { n, _ := d.joiner.counts(s); return float64(n) }))
+	gauge("blocked_joins", "On the leader: nodes that cannot join without an operator.", status(func(s node.Status) float64 { _, n := d.joiner.counts(s); return float64(n) }))
 	gauge("halted", haltedHelp, func() float64 { return 0 }) // a halted node has a registry of its own
 	gauge("apply_stall_seconds", "How long one read or entry has kept the state machine busy; 0 up to the request timeout.", status(func(s node.Status) float64 { return s.ApplyStallSeconds }))
 	gauge("term", "Current term.", status(func(s node.Status) float64 { return float64(s.Term) }))
 	gauge("last_index", "Last index of the log.", status(func(s node.Status) float64 { return float64(s.LastIndex) }))
 	gauge("commit_index", "Highest index known to be committed.", status(func(s node.Status) float64 { return float64(s.CommitIndex) }))
 	gauge("applied_index", "Highest index applied.", status(func(s node.Status) float64 { return float64(s.AppliedIndex) }))
+	gauge("lag_entries", "Entries that the leader has committed and this node has not applied.", status(func(s node.Status) float64 { return float64(s.Lag) }))
 	gauge("snapshot_index", "Last index of the newest snapshot.", status(func(s node.Status) float64 { return float64(s.SnapshotIndex) }))
 	gauge("log_bytes", "Bytes of the retained log in memory.", status(func(s node.Status) float64 { return float64(s.LogBytes) }))
 	gauge("low_space", "1 while writes are refused because the disk is nearly full.", status(func(s node.Status) float64 { return flag(s.LowSpace) }))
@@ -62,13 +73,14 @@ func (d *daemon) metrics() *prometheus.Registry {
 	counter("clock_starts_total", "Times that this node, as leader, measured downtime with system clocks.", m(func(m *node.Metrics) uint64 { return m.ClockStarts.Load() }))
 	gauge("open_requests", "Requests under way.", func() float64 { return float64(d.node.Metrics().Open.Load()) })
 	gauge("waiting_requests", "Requests waiting for a leader or for an earlier request on their connection.", func() float64 { return float64(d.node.Metrics().Waiting.Load()) })
-	gauge("disk_free_bytes", "Bytes that this node may still write to its data directory.", func() float64 {
+	// Also during startup: a 0 would look like a disk that is filling.
+	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "raftkv", Name: "disk_free_bytes", Help: "Bytes that this node may still write to its data directory."}, func() float64 {
 		free, err := d.freeSpace()
 		if err != nil {
 			return math.NaN()
 		}
 		return float64(free)
-	})
+	}))
 	gauge("clients", "Client connections.", func() float64 { return float64(d.clients.Connections()) })
 
 	gauge("memory_budget_bytes", "Memory that this node may use.", func() float64 { return float64(d.budget()) })

@@ -1,27 +1,43 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/config"
 	"github.com/raftkv/raftkv/internal/identity"
+	"github.com/raftkv/raftkv/node"
+	"github.com/raftkv/raftkv/server/live"
 )
 
 // contact is the result of asking one address at which a node of this cluster is expected, but not connected.
 type contact struct {
 	config.Voter
-	listed bool // in cluster.voters
-	info   identity.Info
-	err    error
+	listed  bool // in cluster.voters
+	info    identity.Info
+	err     error
+	askedAt time.Time
 }
 
-// survey is what a node has found at the addresses of its absent peers. It is immutable.
+// deadPause is the time between two attempts at an address that does not answer.
+const deadPause = 10 * time.Second
+
+func (c contact) deadLately() bool {
+	_, waits := errors.AsType[*identity.NoDiskError](c.err)
+	return c.err != nil && !waits && time.Since(c.askedAt) < deadPause
+}
+
+// survey is what a node has found out about its peers. It is immutable.
 type survey struct {
 	contacts []contact
 	foreign  []foreignCluster
+	// tolerance is the result of live.Live.Tolerance.
+	tolerance int
 }
 
 // lastSurvey returns the zero value before the first survey.
@@ -59,19 +75,26 @@ func (d *daemon) startSurveys(ctx context.Context) error {
 // there are none.
 func (d *daemon) surveyPeers(ctx context.Context) {
 	voters := d.control.inForce().Cluster.Voters
-	contacts := d.absentPeers(voters)
+	contacts, was := d.absentPeers(voters), d.lastSurvey()
+	// A node that waits or conflicts asks this one too, so dead addresses need not be dialled often.
+	urgent := d.joiner.wasAsked.Swap(false) || d.mayRefuse()
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	var asking sync.WaitGroup
 	for i := range contacts {
 		c := &contacts[i]
+		if j := slices.IndexFunc(was.contacts, func(o contact) bool { return o.Voter == c.Voter }); j >= 0 && !urgent && was.contacts[j].deadLately() {
+			c.err, c.askedAt = was.contacts[j].err, was.contacts[j].askedAt
+			continue
+		}
+		c.askedAt = time.Now()
 		// Owns c; ends with ctx at the latest; awaited below.
 		asking.Go(func() { c.info, c.err = identity.Ask(ctx, d.transport.Exchange, d.id, c.Peer) })
 	}
+	tolerance := d.cluster.Tolerance(ctx)
 	asking.Wait()
 
-	was := d.lastSurvey()
-	now := survey{contacts: contacts, foreign: foreignClusters(d.id.Cluster(), contacts)}
+	now := survey{contacts: contacts, tolerance: tolerance, foreign: foreignClusters(d.id.Cluster(), contacts)}
 	d.survey.Store(&now)
 	refused := d.refusal.Load() != nil
 	d.updateRefusal(voters, contacts, now.foreign)
@@ -106,6 +129,50 @@ func (d *daemon) absentPeers(voters []config.Voter) (contacts []contact) {
 		}
 	}
 	return contacts
+}
+
+// absences explains the absent peers that have answered the last survey.
+func (d *daemon) absences() (all []live.Absence) {
+	for _, c := range d.lastSurvey().contacts {
+		a := live.Absence{Name: c.Name, Client: cmp.Or(c.info.Client, c.Client), Role: live.RoleWaiting}
+		noDisk, waits := errors.AsType[*identity.NoDiskError](c.err)
+		switch {
+		case waits:
+			a.Text = noDisk.Error() + "; mount its volume, or see its log"
+		case c.err != nil:
+			continue
+		case c.info.Empty:
+			a.Text = "waiting to join with an empty data directory" + d.nextJoinStep(c)
+		case c.info.Cluster != d.id.Cluster():
+			a.Role = live.RoleForeign
+			a.Text = fmt.Sprintf("running as %s, not as a member of %s; decide which to keep: see The wrong disk in docs/operations.md",
+				identity.Describe(c.info.Cluster, c.info.Contents), d.describeOwn())
+		default:
+			continue
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
+// nextJoinStep says what an empty node waits for, as the end of a sentence.
+func (d *daemon) nextJoinStep(c contact) string {
+	s := d.node.Status()
+	d.joiner.addTo(&s)
+	if i := slices.IndexFunc(s.Joining, func(j node.JoinStatus) bool { return j.Name == c.Name }); i >= 0 {
+		return ": " + s.Joining[i].Step
+	}
+	switch {
+	case s.Leader == "":
+		return ", which needs a leader"
+	case c.info.WantsToJoin && d.joiner.joinsItself(c.Name):
+		return "; the leader adds it automatically"
+	}
+	add := fmt.Sprintf("raftkv member add %s %s --promote", c.Name, c.Peer)
+	if slices.ContainsFunc(s.Members, func(m node.MemberStatus) bool { return m.Name == c.Name && m.ID != c.info.ID.String() }) {
+		add = "raftkv member remove " + c.Name + ", then " + add
+	}
+	return "; run " + add
 }
 
 // conflictWarnings returns a line for raftkv status per foreign cluster. A refusal has its own text.
