@@ -31,22 +31,33 @@ const (
 // maxPayload bounds the decoded size of a payload in the log.
 const maxPayload = 512 << 20
 
+var addsPayload = &growthRule{check: always(checkLimit), bytes: argumentsAsFields, computedFrom: growthLevel}
+
+// The memory of an rdb.Value apart from its bytes.
+const (
+	decodedElement = 24 // a slice header
+	decodedEntry   = 40 // of a stream, or a pending entry
+)
+
 func init() {
 	register([]operation{
 		{op: OpRestore, name: "restore", level: 5, class: classWrite, flags: FlagReplace | FlagIn | FlagAt, least: 2, most: 2, key: anyKey,
-			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*executor).restoreKey},
+			edits: noKeys, growth: addsPayload, undo: undoKey, run: (*executor).restoreKey},
 		{op: OpXState, name: "raft|xstate", level: 5, class: classWrite, least: 2, most: 2, key: streamKey,
-			edits: noKeys, growth: addsArguments, undo: undoKey, run: (*executor).xstate},
+			edits: noKeys, growth: addsPayload, undo: undoKey, run: (*executor).xstate},
 		{op: OpDump, name: "dump", level: 5, class: classRead, least: 1, most: 1, key: anyKey, run: (*executor).dumpKey},
 	})
 }
 
-func (ex *executor) dumpKey(_ *Command, it *item, dst []byte) []byte {
+func (ex *executor) dumpKey(c *Command, it *item, dst []byte) []byte {
 	switch {
 	case it == nil:
 		return appendNil(dst)
 	case it.Size() > int64(ex.maxReply()):
 		return ex.refuse(dst, ErrorDumpTooLarge)
+	}
+	if fault := ex.needNewScratch(c.Op, exportScratch(it)); fault != "" {
+		return appendError(dst, fault)
 	}
 	var v rdb.Value
 	if it.Paged() { // exportValue would copy it
@@ -60,9 +71,47 @@ func (ex *executor) dumpKey(_ *Command, it *item, dst []byte) []byte {
 	return joined(binary.AppendUvarint(append(dst, byte(ResultBytes)), uint64(len(payload))), payload)
 }
 
+// exportScratch returns the memory that exportValue takes for a collection.
+func exportScratch(it *item) (n int64) {
+	switch it.Kind() {
+	case collection.KindString:
+		return 0
+	case collection.KindList:
+		return int64(it.List().Len()) * decodedElement
+	case collection.KindSet:
+		return int64(it.Set().Len()) * decodedElement
+	case collection.KindStream:
+		it.Stream().Ascend(stream.MinID, func(e stream.Entry) bool {
+			n += decodedEntry + 2*int64(e.Pairs)*decodedElement
+			return true
+		})
+		return n + int64(it.Stream().Rows())*decodedEntry
+	}
+	return int64(it.Dict().Len()) * (2*decodedElement + 8) // with a field's expiry
+}
+
+// admitDecoding returns a refusal if the decoded payload needs too much temporary memory. It decodes it in parts.
+func (ex *executor) admitDecoding(c *Command, payload []byte) (fault string) {
+	if ex.admission.storing == nil || ex.st.memory.Capacity == 0 || int64(len(payload))*decodedElement <= ex.st.scratchLimit(ex.st.used()) {
+		return ""
+	}
+	n := int64(0)
+	_ = rdb.ReadPayload(payload, func(r *rdb.Record) error { // parsePayload reports errors
+		n += int64(len(r.Elements)) * decodedElement
+		for i := range r.Entries {
+			n += decodedEntry + int64(len(r.Entries[i].Fields))*decodedElement
+		}
+		return nil
+	})
+	return ex.needScratch(c.Op, n)
+}
+
 // parsePayload decodes a payload and converts the times of stream consumers to log time.
-func (ex *executor) parsePayload(payload []byte) (v rdb.Value, fault string) {
-	limit := ex.st.replyLimit(maxPayload)
+func (ex *executor) parsePayload(c *Command) (v rdb.Value, fault string) {
+	payload, limit := c.Args[1], ex.st.replyLimit(maxPayload)
+	if fault = ex.admitDecoding(c, payload); fault != "" {
+		return v, fault
+	}
 	v, err := rdb.ParsePayload(payload, limit)
 	switch {
 	case errors.Is(err, rdb.ErrTooLarge):
@@ -86,7 +135,7 @@ func (ex *executor) restoreKey(c *Command, it *item, dst []byte) []byte {
 	if fault != "" {
 		return appendError(dst, fault)
 	}
-	v, fault := ex.parsePayload(c.Args[1])
+	v, fault := ex.parsePayload(c)
 	if fault != "" {
 		return appendError(dst, fault)
 	}
@@ -97,7 +146,7 @@ func (ex *executor) restoreKey(c *Command, it *item, dst []byte) []byte {
 	if bad {
 		return dst
 	}
-	if !ex.allocate(max(importedSize(&v)-int64(len(c.Args[1])), 0)) {
+	if ex.st.level < growthLevel && !ex.allocate(max(importedSize(&v)-int64(len(c.Args[1])), 0)) || !ex.charge(importBound(c.Args[0], &v)) {
 		return appendError(dst, OutOfMemory)
 	}
 	switch x := ex.st.importValue(&v); {
@@ -150,7 +199,7 @@ func (s *state) importValue(v *rdb.Value) (c collection.Content) {
 }
 
 func (ex *executor) xstate(c *Command, it *item, dst []byte) []byte {
-	v, fault := ex.parsePayload(c.Args[1])
+	v, fault := ex.parsePayload(c)
 	if fault != "" {
 		return appendError(dst, fault)
 	}
@@ -164,6 +213,9 @@ func (ex *executor) xstate(c *Command, it *item, dst []byte) []byte {
 		if top, ok := it.Stream().Edge(true); ok && v.State.Last.Compare(rdb.ID(top.ID)) < 0 {
 			return appendError(dst, "ERR the payload's last ID is smaller than the stream's top item")
 		}
+	}
+	if !ex.charge(importBound(c.Args[0], &v)) {
+		return appendError(dst, OutOfMemory)
 	}
 	ex.editGroups(it, c.Args[0], "xsetid", func(s *stream.Stream) { s.Merge(&v) })
 	return appendOK(dst)

@@ -21,14 +21,14 @@ const exploreValueBytes = 32 << 10
 // shrinkThresholds lets a state of 200 KB reach the limits that otherwise need megabytes.
 // The test must not be parallel.
 func shrinkThresholds(t *testing.T) {
-	share, scratch, reply := scratchShare, minScratchBytes, minReplyBytes
-	scratchShare, minScratchBytes, minReplyBytes = 32, 0, 0
-	t.Cleanup(func() { scratchShare, minScratchBytes, minReplyBytes = share, scratch, reply })
+	share, scratch, reply, listed := scratchShare, minScratchBytes, minReplyBytes, maxListed
+	scratchShare, minScratchBytes, minReplyBytes, maxListed = 32, 0, 0, 100
+	t.Cleanup(func() { scratchShare, minScratchBytes, minReplyBytes, maxListed = share, scratch, reply, listed })
 }
 
 // Random commands of every row of the operation table run alone, in transactions and in scripts, on keys of
 // every type and size, mostly on a full node. Nothing panics, a refused request leaves no trace, the hash
-// equals Recompute, and a snapshot taken meanwhile restores and replays to the same results and state.
+// equals Recompute, memory stays within the charge (see meter), and a snapshot taken meanwhile restores and replays to the same results and state.
 func TestExploreOperations(t *testing.T) {
 	shrinkThresholds(t)
 	runs, seeds := 40, testenv.Rand(t)
@@ -224,9 +224,22 @@ func (x *explorer) submit(c Command) {
 		return
 	}
 	hash := x.r.m.Hash()
-	if show(x.t, x.r.m.QueryAt(x.r.now, AppendCommand(nil, c), nil)); x.r.m.Hash() != hash {
+	if show(x.t, x.metered(AppendCommand(nil, c), func(b []byte) []byte { return x.r.m.QueryAt(x.r.now, b, nil) })); x.r.m.Hash() != hash {
 		x.fatalf("a read changed the state")
 	}
+}
+
+// metered runs a request, and at the newest level checks its memory.
+func (x *explorer) metered(request []byte, run func([]byte) []byte) []byte {
+	if x.r.m.Level() < level {
+		return run(request)
+	}
+	meter := startMeter(x.r.m, request, exploreValueBytes)
+	result := run(request)
+	if verdicts := meter.stop(result, 0); len(verdicts) > 0 {
+		x.fatalf("%s", verdicts[0])
+	}
+	return result
 }
 
 // describe formats a command with those that it carries.
@@ -256,7 +269,8 @@ func (x *explorer) apply(data []byte) {
 	m, e := x.r.m, x.r.entry(data)
 	hash, used, sessions := contentHash(m), m.Memory().Used, m.Stats().Sessions
 	x.changes = x.changes[:0]
-	result := m.Apply(e, nil)
+	dataset := m.Memory().Dataset
+	result := x.metered(data, func([]byte) []byte { return m.Apply(e, nil) })
 	if deadline, ok := m.Deadline(); ok {
 		x.note("expired key", deadline <= m.Now())
 	}
@@ -266,6 +280,10 @@ func (x *explorer) apply(data []byte) {
 	} else if res.Kind == ResultError && c.Op != OpEffects {
 		x.noteRefusal(res.Bytes)
 		x.checkRefused(res.Bytes)
+		onlyEvicted := !slices.ContainsFunc(x.changes, func(c Change) bool { return c.Event != "evicted" })
+		if left := m.Memory().Dataset; m.Level() >= growthLevel && onlyEvicted && bytes.Contains(res.Bytes, []byte("OOM")) && left < dataset-dataset/8 {
+			x.fatalf("%s, after evicting %d of %d bytes", res.Bytes, dataset-left, dataset)
+		}
 		if len(x.changes) == 0 && c.Op != OpOnce && m.Stats().Sessions == sessions && (contentHash(m) != hash || m.Memory().Used != used) {
 			x.fatalf("%s, but the state changed", res.Bytes)
 		}

@@ -2,6 +2,7 @@ package statemachine
 
 import (
 	"github.com/raftkv/raftkv/internal/rdb"
+	"github.com/raftkv/raftkv/statemachine/internal/collection"
 	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
@@ -23,7 +24,39 @@ func (s *state) used() int64 {
 	return n
 }
 
-// importedSize estimates the memory of a value of RESTORE, whose payload may be compressed.
+// importBound returns the most that a value of RESTORE or RAFT XSTATE adds under a key.
+func importBound(key []byte, v *rdb.Value) int64 {
+	const entryHeader = 24
+	n := store.RecordFootprint(&rdb.Record{Key: key, ExpireAt: 1, Value: *v})
+	if v.Kind == rdb.String {
+		return n
+	}
+	// That is an estimate, without these.
+	more := int64(collection.FieldOverhead*len(v.Elements) + entryHeader*len(v.Entries))
+	for i := range v.Entries {
+		for j := 0; j < len(v.Entries[i].Fields); j += 2 {
+			more += int64(len(v.Entries[i].Fields[j]) + collection.FieldOverhead)
+		}
+	}
+	for i, at := range v.FieldExpiry {
+		if at != 0 {
+			more += int64(len(v.Elements[2*i])) + 64
+		}
+	}
+	for i := 0; v.State != nil && i < len(v.State.Groups); i++ {
+		g := &v.State.Groups[i]
+		n += store.RowFootprint(len(g.Name))
+		for _, c := range g.Consumers {
+			n += store.RowFootprint(len(c.Name)) + int64(len(c.Pending))*(pendingBytes-store.PendingFootprint)
+		}
+	}
+	if v.Kind == rdb.Stream {
+		n += int64(v.Size()) / 16
+	}
+	return n + store.DataFootprint(collection.KindList, more)
+}
+
+// importedSize applies below growthLevel. It estimates the memory of a value of RESTORE, whose payload may be compressed.
 func importedSize(v *rdb.Value) (n int64) {
 	for _, e := range v.Elements {
 		n += int64(len(e)) + store.FieldFootprint

@@ -6,8 +6,6 @@ import (
 	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
-const growthLevel = 7
-
 // growthRule is the growth column of a write: which memory limit applies, and to how many bytes.
 type growthRule struct {
 	check func(*Command) memoryCheck

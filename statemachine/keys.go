@@ -22,7 +22,7 @@ func init() {
 		{op: OpDelV, name: "delv", level: 1, class: classWrite, least: 1, most: 1, frees: true,
 			edits: noKeys, growth: addsNothing, undo: undoKey, traits: neverRefused, run: (*executor).delVersion},
 		{op: OpRename, name: "rename", level: 1, class: classWrite, flags: FlagNX, least: 2, most: 2,
-			edits: noKeys, growth: addsNothing, undo: undoRename, run: (*executor).rename},
+			edits: noKeys, growth: addsLittle, undo: undoRename, run: (*executor).rename},
 		{op: OpCopy, name: "copy", level: 1, class: classWrite, flags: FlagReplace | FlagToDB, needs: copyNeeds, least: 2, most: 2,
 			edits: noKeys, growth: adds(copyGrowth), undo: undoKey, run: (*executor).copyKey},
 		{op: OpFlush, name: "flushall", level: 1, class: classWrite, frees: true,
@@ -108,6 +108,9 @@ func (ex *executor) rename(c *Command, _ *item, dst []byte) []byte {
 	there := s.FindForWrite(to)
 	if there != nil && nx {
 		return appendInt(dst, 0)
+	}
+	if !ex.charge(int64(len(to)-len(from)) - ex.freedBy(there)) {
+		return appendError(dst, OutOfMemory)
 	}
 	value, deadline := it.Content(), it.Deadline()
 	s.Remove(it, "rename_from", store.OfAny)

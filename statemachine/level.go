@@ -60,6 +60,8 @@ const (
 
 	manyScriptsLevel = 6 // only memory bounds the scripts of SCRIPT LOAD
 
+	growthLevel = 7 // the hard limit holds for every write; a request that ends in OOM evicts little
+
 	redis74Level = 7 // ZSCAN, OBJECT ENCODING and consumer groups behave as in Redis 7.4 instead of 7.0
 )
 

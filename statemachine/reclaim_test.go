@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/internal/rdb"
 )
 
 // dailySets returns a machine with 30 sorted sets and 30 sets of the same 400 members, and their names.
@@ -207,6 +209,38 @@ func TestRefusedRequestEvictsAtMostAnEighth(t *testing.T) {
 			keys := r.m.Stats().Keys
 			if got, left := run(r), r.m.Stats().Keys; !strings.Contains(got, "OOM") || left < keys-keys/8-1 {
 				t.Errorf("%v, %s: %.60s, and %d of %d keys are left", policy, name, got, left, keys)
+			}
+		}
+	}
+}
+
+// Writes that Redis allows above maxmemory stop at the hard limit, and evict in a cache.
+func TestEveryGrowingWriteMeetsTheHardLimit(t *testing.T) {
+	long := strings.Repeat("n", 20_000)
+	list := rdb.Value{Kind: rdb.List, Elements: slices.Repeat([][]byte{[]byte(long[:100])}, 200)}
+	for name, write := range map[string]func(n string) Command{
+		"RENAME":     func(n string) Command { return cmd(OpRename, "from", long+n) },
+		"SMOVE":      func(n string) Command { return cmd(OpSMove, "set", long+n, "m") },
+		"XCLAIM":     func(n string) Command { return cmd(OpXClaim, "x", "g", long+n, "0", "1-0") },
+		"XAUTOCLAIM": func(n string) Command { return cmd(OpXAutoClaim, "x", "g", long+n, "0").seq(1) },
+		"XREADGROUP": func(n string) Command { return cmd(OpXReadGroup, "g", long+n, "x", "0") },
+		"RESTORE":    func(n string) Command { return cmd(OpRestore, n, string(list.Payload())) },
+	} {
+		for _, policy := range []Policy{NoEviction, AllKeysLRU} {
+			r, refused := fullCache(t, policy), 0
+			for i := range 10 {
+				limit := r.m.Memory().Capacity
+				r.do(capacityOf(2 * limit))
+				r.do(block(OpBlock, nil, cmd(OpSet, "from", "v"), cmd(OpSAdd, "set", "m", "other"), cmd(OpXAdd, "x", "1-0", "", "f", "v"),
+					cmd(OpXGroupCreate, "x", "g", "0").with(-1), cmd(OpXReadGroup, "g", "c", "x", ">")))
+				r.do(capacityOf(limit))
+				if got := r.do(write(fmt.Sprint(i))); strings.Contains(got, "OOM") {
+					refused++
+				}
+			}
+			m := r.m.Memory()
+			if m.Used > m.hardLimit() || policy == AllKeysLRU && (refused > 0 || m.Evicted == 0) {
+				t.Errorf("%s, %v: %d were refused: %+v", name, policy, refused, m)
 			}
 		}
 	}

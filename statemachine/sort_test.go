@@ -74,3 +74,25 @@ func TestSortIsBounded(t *testing.T) {
 		}
 	}
 }
+
+// A long string that many elements find is compared where it is, whether it is in pages or not.
+func TestSortByLongStrings(t *testing.T) {
+	r, common := levelled(t), strings.Repeat("0", 40_000)
+	for name, tail := range map[string]string{"a": "3", "b": "1", "c": "", "d": "20"} {
+		r.do(cmd(OpSet, "by:"+name, common))
+		r.do(cmd(OpAppend, "by:"+name, tail+".0"))
+	}
+	r.do(cmd(OpSet, "by:e", common+"2"))
+	r.do(cmd(OpPush, "list", "a", "b", "c", "d", "e", "none"))
+	r.expectPrefix(cmd(OpSort, "list", "by:*").with(0, FlagBy, FlagAlpha).seq(-1), `["none" "c" "b" "e" "d" "a"]`)
+	r.expectPrefix(cmd(OpSort, "list", "by:*").with(0, FlagBy).seq(-1), `["c" "none" "b" "e" "a" "d"]`)
+
+	r.do(repeated(cmd(OpPush, "list"), 150, func(int) []string { return []string{"a", "b"} })[0])
+	for _, how := range []Flags{FlagAlpha, 0} {
+		before := allocatedBytes()
+		r.expectPrefix(cmd(OpSortStore, "to", "list", "by:*").with(0, FlagBy, how).seq(-1), "306")
+		if n := allocatedBytes() - before; n > 1<<20 {
+			t.Errorf("flags %d: %d bytes were allocated", how, n)
+		}
+	}
+}

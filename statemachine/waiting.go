@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -337,18 +338,20 @@ func (s *state) markReady(key dbKey) {
 func (m *Machine) serve() {
 	m.admission = admission{serving: true}
 	s := m.st
+	var last []byte
 	for len(s.ready) > 0 {
 		key := s.ready[0]
 		s.ready = s.ready[1:]
 		s.use(key.db)
-		m.serveKey(key)
+		m.serveKey(key, &last)
 	}
 	s.use(0)
 	s.ready, m.admission.serving = nil, false
 }
 
 // serveKey serves the waits for a key, oldest first. It makes one failing attempt per line, however long that is.
-func (m *Machine) serveKey(key dbKey) {
+// last is the result of the wait that was served before.
+func (m *Machine) serveKey(key dbKey, last *[]byte) {
 	s := m.st
 	var heads []queued // of the lines, the oldest last
 	for q, ok := s.waits.first(key, ""); ok; q, ok = s.waits.first(key, q.line+"\x00") {
@@ -365,7 +368,10 @@ func (m *Machine) serveKey(key dbKey) {
 			continue
 		}
 		s.waits.remove(q.wait)
-		m.tellWait(q.wait, result)
+		if !bytes.Equal(result, *last) { // a node keeps each result until its client reads it, and many are the same
+			*last = result
+		}
+		m.tellWait(q.wait, *last)
 		if next, ok := s.waits.first(key, q.line); ok && next.line == q.line {
 			at, _ := slices.BinarySearchFunc(heads, next, newestFirst)
 			heads = slices.Insert(heads, at, next)

@@ -78,10 +78,13 @@ func (ex *executor) parts(c *Command, args [][]byte) (list []weighed, fault stri
 	return list, ""
 }
 
-// zcombine is what the parts make together, in no order. It stops after so many members, 0: never.
-func (ex *executor) zcombine(c *Command, list []weighed, most uint64, budget *scratchBudget) (out []collection.Member, fault string) {
+// zcombine is what the parts make together, in no order, and its length. It stops after so many members, 0: never.
+func (ex *executor) zcombine(c *Command, list []weighed, most uint64, budget *scratchBudget) (out []collection.Member, count int64, fault string) {
 	before := ex.steps
 	add := func(name []byte, s collection.Score) (more bool) {
+		if count++; c.onlyCounts() {
+			return true
+		}
 		out = append(out, collection.Member{Score: s, Name: codec.StringOf(name)})
 		return budget.fits(budget.used + int64(len(name)) + combineScratch)
 	}
@@ -100,7 +103,7 @@ func (ex *executor) zcombine(c *Command, list []weighed, most uint64, budget *sc
 		for _, p := range list {
 			if fault = ex.goThrough(int64(p.Len())); fault != "" {
 				ex.steps = before
-				return nil, fault
+				return nil, 0, fault
 			}
 			p.members(func(name []byte, s collection.Score) bool {
 				s = s.OrZero()
@@ -133,10 +136,15 @@ func (ex *executor) zcombine(c *Command, list []weighed, most uint64, budget *sc
 					s = c.aggregate(s, other)
 				}
 			}
-			return add(name, s) && uint64(len(out)) != most
+			return add(name, s) && uint64(count) != most
 		})
 	}
-	return out, cmp.Or(fault, ex.resultFault(c.Op, budget))
+	return out, count, cmp.Or(fault, ex.resultFault(c.Op, budget))
+}
+
+// onlyCounts reports whether a combination needs no list of its members.
+func (c *Command) onlyCounts() bool {
+	return c.Flags&FlagTally != 0 && c.Flags&(FlagInter|FlagDiff) != 0
 }
 
 func (c *Command) aggregate(a, b collection.Score) collection.Score {
@@ -166,15 +174,18 @@ func (ex *executor) zcombined(c *Command, _ *item, dst []byte) []byte {
 		if n, ok := ex.countCommon(c, list); ok {
 			return appendInt(dst, n)
 		}
-	} else if fault = ex.needScratch(c.Op, combinedLen(c.Flags, list)*combineScratch); fault != "" {
-		return appendError(dst, fault)
 	}
-	found, fault := ex.zcombine(c, list, most, new(scratchBudget))
+	if c.Flags&FlagTally == 0 || !c.onlyCounts() && ex.st.level >= growthLevel {
+		if fault = ex.needScratch(c.Op, combinedLen(c.Flags, list)*combineScratch); fault != "" {
+			return appendError(dst, fault)
+		}
+	}
+	found, count, fault := ex.zcombine(c, list, most, new(scratchBudget))
 	switch {
 	case fault != "":
 		return appendError(dst, fault)
 	case c.Flags&FlagTally != 0:
-		return appendInt(dst, int64(len(found)))
+		return appendInt(dst, count)
 	}
 	z := collection.ZSet{List: found}
 	slices.SortFunc(z.List, collection.CompareMembers)
@@ -208,7 +219,7 @@ func (ex *executor) zcombineStore(c *Command, _ *item, dst []byte) []byte {
 	case c.Flags&FlagDiff != 0:
 		event = "zdiffstore"
 	}
-	found, fault := ex.zcombine(c, list, 0, ex.resultLimit())
+	found, _, fault := ex.zcombine(c, list, 0, ex.resultLimit())
 	if fault != "" {
 		return appendError(dst, fault)
 	}

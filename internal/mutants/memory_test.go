@@ -14,6 +14,15 @@ var memoryMutants = []mutant{
 	{"waiters are checked", "a blocked command that was admitted is served", "statemachine/waiting.go", []edit{
 		{"	m.admission = admission{serving: true}\n", ""},
 	}, []string{"statemachine TestWaitersAreServedAtTheLimit"}},
+	{"effects deliver all entries", "a script's effects repeat a limited XREADGROUP", "statemachine/view.go", []edit{
+		{"cmp.Or(v.m.admission.replaySeq, c.Seq)", "cmp.Or(c.Seq)"},
+	}, []string{"statemachine TestXReadGroupDeliversWhatFits"}},
+	{"a second run delivers all entries", "both runs of a transaction deliver the same entries", "statemachine/block.go", []edit{
+		{"admission{allowances: admitted.allowances}", "admission{}"},
+	}, []string{"statemachine TestXReadGroupDeliversWhatFits"}},
+	{"a failing request empties the cache", "a request that ends in OOM evicts at most an eighth", "statemachine/reclaim.go", []edit{
+		{"return least <= p.cache", "return true"},
+	}, []string{"statemachine TestRefusedRequestEvictsAtMostAnEighth"}},
 	{"restored sessions take no memory", "accounting is identical after a restore", "statemachine/restore.go", []edit{
 		{"		s.sessionBytes += sessionFootprint + e.bytes\n", ""},
 	}, []string{"statemachine TestAccountingSurvivesARestore"}},
