@@ -130,6 +130,14 @@ func (r *Reader) Buffered() int { return r.end - r.start }
 // Spare returns about how many bytes the Reader keeps between requests.
 func (r *Reader) Spare() int { return min(len(r.buf), maxIdle) + 32*cap(r.args) }
 
+// Pinned returns the size of the buffer if that is large and holds part of a request, and otherwise 0.
+func (r *Reader) Pinned() int {
+	if r.start == r.end || len(r.buf) <= maxIdle {
+		return 0
+	}
+	return len(r.buf)
+}
+
 // Shrink frees that memory, unless a request is incomplete.
 func (r *Reader) Shrink() {
 	if r.start == r.end && r.left == 0 {

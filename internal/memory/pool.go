@@ -20,20 +20,24 @@ const (
 	Replies              // unsent replies, and their conversion to JSON
 	Messages             // unsent messages; see Pool.Share
 
-	// The kinds below have limits of their own, and are no reason to close a client.
+	// The kinds below have limits of their own, and a client that holds them has not stalled.
 
 	Requests // submitted to the node and not answered yet
 	Bodies   // of HTTP requests
 	Spare    // empty buffers that a connection keeps for its next pipeline
+	Tracked  // keys for client-side caching; see Pool.TrackedLimit
+	Kept     // subscriptions, watched keys and the like; see Account.Keep
 	kinds
 )
 
 const (
 	// Unit is the granularity of the accounting, in bytes. A client that holds less of a kind is not charged
-	// for it, so small requests touch no shared counter. Messages are exact.
+	// for it, so small requests touch no shared counter. Messages, Tracked and Kept are exact.
 	Unit = 32 << 10
 	// Stalled is how long a client may make no progress while it holds memory that others need.
 	Stalled = 5 * time.Second
+	// smallKept is how many bytes any client may keep.
+	smallKept = 2 << 10
 	// rescanAfter spaces out futile searches for stalled clients: every refused read asks for one.
 	rescanAfter = 100 * time.Millisecond
 )
@@ -77,16 +81,46 @@ func (p *Pool) Share(bytes int) (grew bool) {
 func (p *Pool) Free() int64 {
 	soft, _ := p.limits()
 	free := func() int64 {
-		return soft - p.Used(Replies, Messages) - min(p.Used(Input, Requests, Bodies, Spare), soft/4)
+		return soft - p.Used(Replies, Messages) - p.lasting(soft) - min(p.Used(Input, Requests, Bodies, Spare), soft/4)
 	}
 	p.Evict(Stalled, func() bool { return free() <= 0 }, Input, Replies, Messages)
 	return free()
 }
 
+// lasting returns what tracked keys and kept state count against the limits. They exceed half of the soft limit
+// only after it has fallen, and must not cause reads to be refused then.
+func (p *Pool) lasting(soft int64) int64 { return min(p.Used(Tracked, Kept), soft/2) }
+
+// TrackedLimit returns how many bytes tracked keys may take: what kept state leaves of half of the soft limit, and
+// at least an eighth. The server enforces it by invalidating keys.
+func (p *Pool) TrackedLimit() int64 {
+	soft, _ := p.limits()
+	return max(soft/2-p.Used(Kept), soft/8)
+}
+
 // Shed closes clients until the pool is within its hard limit.
 func (p *Pool) Shed() {
-	_, hard := p.limits()
-	p.Evict(0, func() bool { return p.Used(Input, Replies, Messages) > hard }, Input, Replies, Messages)
+	soft, hard := p.limits()
+	p.Evict(0, func() bool { return p.Used(Input, Replies, Messages)+p.lasting(soft) > hard }, Input, Replies, Messages)
+	if p.Used(Kept) > hard {
+		p.closeLargestKeeper()
+	}
+}
+
+// closeLargestKeeper closes one client for its kept state. Some of that is shared, and freed only once the client has ended.
+func (p *Pool) closeLargestKeeper() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var victim *Account
+	most := smallKept
+	for key := range p.accounts.Range {
+		if a := key.(*Account); a.evict != nil && a.Held(Kept) > most {
+			victim, most = a, a.Held(Kept)
+		}
+	}
+	if victim != nil && victim.Close() {
+		victim.evict(Kept)
+	}
 }
 
 // Evict closes clients whose memory of these kinds has not moved for idle, while short reports true. It starts with the
@@ -142,6 +176,7 @@ type Account struct {
 
 // Open returns an empty account. If the pool evicts it, it calls evict with the kind that was the reason.
 // That function must end the client and release its messages, and must not call Free, Shed or Evict.
+// It may be nil for an account that holds only Kept state which clients share.
 func (p *Pool) Open(evict func(Kind)) *Account { return &Account{pool: p, evict: evict} }
 
 // Held returns the bytes that are charged.
@@ -149,7 +184,7 @@ func (a *Account) Held(k Kind) int { return int(a.held[k].Load()) }
 
 // Set records how many bytes the client holds, and returns the change of its charge. It closes nobody.
 func (a *Account) Set(k Kind, bytes int) (change int) {
-	if k != Messages {
+	if k != Messages && k < Tracked {
 		bytes -= bytes % Unit
 	}
 	if bytes == a.Held(k) {
@@ -179,6 +214,17 @@ func (a *Account) swap(k Kind, bytes int) (change int) {
 	return change
 }
 
+// Keep is Set for Kept. It refuses growth beyond a small amount if all clients together would keep more than half of the soft limit.
+func (a *Account) Keep(bytes int) bool {
+	if more := bytes - a.Held(Kept); more > 0 && bytes > smallKept {
+		if soft, _ := a.pool.limits(); a.pool.Used(Kept)+int64(more) > soft/2 {
+			return false
+		}
+	}
+	a.Set(Kept, bytes)
+	return true
+}
+
 // Reserve is Set for replies that can be refused. It fails if other clients fill the pool, if the charge would
 // leave no memory for a large request below the hard limit, or if fits rejects the replies of the others.
 // The clock of the replies stands until the next Progress.
@@ -186,7 +232,7 @@ func (a *Account) Reserve(bytes int, fits func(others int64) bool) bool {
 	p := a.pool
 	free, own := p.Free(), int64(a.Held(Replies))
 	soft, hard := p.limits()
-	tooLarge := func() bool { return p.Used(Input, Replies, Messages)-own+int64(bytes) > hard-soft/2 }
+	tooLarge := func() bool { return p.Used(Input, Replies, Messages)+p.lasting(soft)-own+int64(bytes) > hard-soft/2 }
 	if int64(bytes) <= hard-soft/2 {
 		p.Evict(Stalled, tooLarge, Input, Replies, Messages)
 	}

@@ -117,6 +117,9 @@ type Hub struct {
 	bell chan struct{}
 	pace atomic.Pointer[pace] // of the lossless subscription; may be nil
 
+	applied   atomic.Pointer[Place] // the end of the last entry that Advance reported; nil before the first
+	following atomic.Int32          // subscriptions with Options.Progress
+
 	// The observer's.
 	last     Place
 	block    []Event
@@ -177,13 +180,34 @@ func (h *Hub) Observe(c statemachine.Change) {
 	if c.Kind == statemachine.ChangeFlush {
 		h.Detach()
 	}
-	select {
-	case h.bell <- struct{}{}:
-	default: // it rings already
-	}
+	h.ringBell()
 	// A large transaction delivers its changes in one burst. Let subscribers run before they lag too far.
 	if h.last.Part%yieldEvents == yieldEvents-1 {
 		runtime.Gosched()
+	}
+}
+
+// Advance reports that all changes up to an entry were observed. The goroutine that calls Observe should call it
+// after applying entries: without it, the Redis server cannot order invalidations and messages with replies.
+func (h *Hub) Advance(applied raft.Index) {
+	h.applied.Store(new(End(applied)))
+	if h.following.Load() > 0 {
+		h.ringBell()
+	}
+}
+
+// Applied returns the last entry that Advance reported, or false if it was never called.
+func (h *Hub) Applied() (index raft.Index, ok bool) {
+	if p := h.applied.Load(); p != nil {
+		return p.Index, true
+	}
+	return 0, false
+}
+
+func (h *Hub) ringBell() {
+	select {
+	case h.bell <- struct{}{}:
+	default: // it rings already
 	}
 }
 

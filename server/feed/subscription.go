@@ -19,6 +19,8 @@ type Options struct {
 	// Lossless makes Observe wait rather than drop an event that this subscription has not read.
 	// Its reader must never wait for a client. Only the newest such subscription is waited for.
 	Lossless bool
+	// Progress makes Next also return, with no events, when Hub.Advance has moved After to the end of an entry.
+	Progress bool
 }
 
 // Subscription reads the feed from one place on. One goroutine uses it; Close
@@ -31,13 +33,15 @@ type Subscription struct {
 	lag   uint64 // events that it may be behind
 	err   error  // why it is over
 
-	pace *pace // nil unless lossless
-	gone atomic.Bool
+	progress bool
+	pace     *pace // nil unless lossless
+	gone     atomic.Bool
 }
 
 const (
-	batchMax = 256  // events that Next hands over at a time
-	scanMax  = 4096 // events that are looked at before the context is
+	batchMax   = 256      // events that Next hands over at a time
+	batchBytes = 64 << 10 // or fewer, once they retain so much: a stalled subscriber keeps them in memory
+	scanMax    = 4096     // events that are looked at before the context is
 )
 
 // Subscribe begins a subscription. Errors: *CompactedError, ErrSubscribers, ErrClosed. Close it.
@@ -71,6 +75,9 @@ func (h *Hub) Subscribe(o Options) (*Subscription, error) {
 		s.pace.next.Store(s.next)
 		h.pace.Store(s.pace)
 	}
+	if s.progress = o.Progress; s.progress {
+		h.following.Add(1)
+	}
 	h.count++
 	return s, nil
 }
@@ -93,16 +100,20 @@ func (h *Hub) compacted(after Place) error {
 // to go on with another subscription.
 func (s *Subscription) After() Place { return s.after }
 
-// Next appends the next wanted events to dst, at least one, and waits for it.
+// Next appends the next wanted events to dst, at least one (but see Options.Progress), and waits for it.
 // Errors: that of ctx, after which it may be called again; and then for good
 // *SlowError, *CompactedError, ErrClosed.
 func (s *Subscription) Next(ctx context.Context, dst []*Event) ([]*Event, error) {
 	for {
+		applied := s.h.applied.Load() // before the scan, which then finds all of its events
 		if s.err == nil {
 			dst = s.scan(dst)
 			s.pace.advance(s.next)
 		}
 		switch {
+		case s.err == nil && s.lacks(applied) && s.next == s.h.head.Load():
+			s.after = *applied
+			return dst, nil
 		case len(dst) > 0:
 			return dst, nil // an error, if there is one, comes behind them
 		case s.err != nil:
@@ -114,7 +125,7 @@ func (s *Subscription) Next(ctx context.Context, dst []*Event) ([]*Event, error)
 		default:
 		}
 		wake := s.h.waker()
-		if s.next != s.h.head.Load() {
+		if s.next != s.h.head.Load() || s.lacks(s.h.applied.Load()) {
 			continue // it came between the look and the wait
 		}
 		select {
@@ -129,11 +140,17 @@ func (s *Subscription) Next(ctx context.Context, dst []*Event) ([]*Event, error)
 	}
 }
 
+// lacks reports whether the subscription follows Hub.Advance and is before applied, which may be nil.
+func (s *Subscription) lacks(applied *Place) bool {
+	return s.progress && applied != nil && s.after.Before(*applied)
+}
+
 // scan looks at what there is and appends what is wanted.
 func (s *Subscription) scan(dst []*Event) []*Event {
 	h := s.h
+	var size int64
 	for range scanMax {
-		if len(dst) >= batchMax {
+		if len(dst) >= batchMax || size >= batchBytes {
 			break
 		}
 		head := h.head.Load()
@@ -156,7 +173,7 @@ func (s *Subscription) scan(dst []*Event) []*Event {
 		}
 		s.after = e.At
 		if s.match == nil || s.match(e) {
-			dst = append(dst, e)
+			dst, size = append(dst, e), size+e.RetainedBytes()
 		}
 	}
 	return dst
@@ -181,6 +198,9 @@ func (h *Hub) ring() {
 func (s *Subscription) Close() {
 	if s.gone.Swap(true) {
 		return
+	}
+	if s.progress {
+		s.h.following.Add(-1)
 	}
 	s.h.pace.CompareAndSwap(s.pace, nil)
 	s.pace.advance(math.MaxUint64)

@@ -54,6 +54,7 @@ type API struct {
 	WriteTimeout  time.Duration // a watcher or reader that takes no byte for so long is cut off; default 30 s
 	BodyTimeout   time.Duration // for a body to arrive; default 30 s
 	Heartbeat     time.Duration // between signs of life to a watcher; default 15 s
+	CutOffAfter   time.Duration // without a leader, after which watches are ended and refused; default 5 s
 	// Hosts are the names, beside IP addresses, localhost and the addresses of
 	// members, that a Host header may have: other names are a browser's that was led here.
 	Hosts []string
@@ -77,6 +78,7 @@ func (a API) withDefaults() API {
 	def(&a.SubmitTimeout, 100*time.Millisecond)
 	def(&a.WriteTimeout, 30*time.Second)
 	def(&a.BodyTimeout, 30*time.Second)
+	def(&a.CutOffAfter, 5*time.Second)
 	def(&a.Heartbeat, 15*time.Second)
 	if a.Pool == nil {
 		a.Pool = new(memory.Pool)

@@ -33,7 +33,7 @@ type change struct {
 // farewell is the last event of a watch that the server ends.
 type farewell struct {
 	Error  string `json:"error"`
-	Code   string `json:"code"` // slow, compacted, shutting_down, no_permission, unauthorized
+	Code   string `json:"code"` // slow, compacted, shutting_down, no_leader, no_permission, unauthorized
 	After  string `json:"after"`
 	Oldest uint64 `json:"oldest,omitempty"`
 }
@@ -60,6 +60,9 @@ func (x *exchange) watch() *failure {
 		return f
 	}
 	if f := x.mayRead(s.prefix, "scan", "get"); f != nil {
+		return f
+	}
+	if f := x.cutOff(); f != nil {
 		return f
 	}
 	o, f := x.place()
@@ -195,6 +198,10 @@ func (s *watching) run() *failure {
 			if !s.allowed() {
 				return nil
 			}
+			if f := s.cutOff(); f != nil {
+				s.part(farewell{Error: f.text, Code: f.code})
+				return nil
+			}
 			s.sign()
 		default:
 			s.part(reason(err))
@@ -202,6 +209,17 @@ func (s *watching) run() *failure {
 		}
 	}
 	return nil
+}
+
+// cutOff returns a failure if this node has had no leader for so long that a watch here would miss changes.
+func (x *exchange) cutOff() *failure {
+	if x.Backend.Status().SilenceSeconds < x.CutOffAfter.Seconds() {
+		return nil
+	}
+	return &failure{
+		status: http.StatusServiceUnavailable, code: "no_leader", outcome: node.NotApplied, retry: true,
+		text: "this node is cut off from the leader and receives no changes; watch at another node",
+	}
 }
 
 // allowed tells whether the user may still see the events. If not, it ends the watch.
@@ -215,6 +233,9 @@ func (s *watching) allowed() bool {
 
 // watchChunk is how many bytes of events are gathered for one write.
 const watchChunk = 64 << 10
+
+// idleWatchBytes is the largest buffer that a watch keeps between writes. The pool does not count it.
+const idleWatchBytes = 16 << 10
 
 // event appends one event and returns its value. A long one is left out, see flushWith.
 func (s *watching) event(e *feed.Event) (value []byte) {
@@ -292,11 +313,15 @@ func (s *watching) flush() bool {
 	if s.buf.Len() == 0 {
 		return true
 	}
+	if s.account.Held(memory.Replies) == 0 && s.account.Set(memory.Replies, s.buf.Cap()) > 0 {
+		defer s.account.Set(memory.Replies, 0)
+		s.Pool.Shed()
+	}
 	_, err := s.w.Write(s.buf.Bytes())
 	if err == nil {
 		err = http.NewResponseController(s.w).Flush()
 	}
-	if s.buf.Reset(); s.buf.Cap() > 4*watchChunk {
+	if s.buf.Reset(); s.buf.Cap() > idleWatchBytes {
 		s.buf = bytes.Buffer{}
 	}
 	return err == nil

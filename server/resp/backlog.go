@@ -1,21 +1,23 @@
 package resp
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/internal/memory"
+	"github.com/raftkv/raftkv/raft"
 	wire "github.com/raftkv/raftkv/resp"
 )
 
 // message is an encoded pub/sub message, invalidation or MONITOR line. Its receivers share it.
 type message struct {
 	b       []byte
-	change  *keyChange // of an invalidation that NOLOOP may suppress
+	doubt   *doubt // of an invalidation that may prove needless
 	holders atomic.Int32
 }
 
 const (
-	pushOverhead    = 32 // bytes per message and receiver
+	pushOverhead    = 40 // bytes per message and receiver
 	messageOverhead = 48 // bytes per message
 )
 
@@ -58,23 +60,30 @@ type outbox struct {
 
 // push is a message in an outbox.
 type push struct {
-	from uint64 // it is sent after the replies before this slot
+	from  uint64     // it is sent after the replies before this slot
+	index raft.Index // or, if not 0, after a write of the connection at or after this entry
 	*message
 }
 
-// push queues a message for the writer. Publishers do not wait for subscribers, so it may close slow ones.
-func (c *conn) push(from uint64, m *message) {
-	r := c.ring
+// ready reports whether p may be sent now. It needs mu.
+func (r *ring) ready(p push) bool { return p.from <= r.head || p.index != 0 && p.index <= r.written }
+
+// push queues a message that is sent after the replies before a slot.
+func (c *conn) push(from uint64, m *message) { c.enqueue(push{from: from, message: m}) }
+
+// enqueue queues a message for the writer. Publishers do not wait for subscribers, so it may close slow ones.
+func (c *conn) enqueue(p push) {
+	r, m := c.ring, p.message
 	r.mu.Lock()
 	if r.released {
 		r.mu.Unlock()
 		return
 	}
-	r.pushes = append(r.pushes, push{from, m})
+	r.pushes = append(r.pushes, p)
 	r.pushBytes += len(m.b) + pushOverhead
 	r.account.Set(memory.Messages, r.pushBytes+r.takenBytes)
 	grew := r.intake.pool.Share(m.hold())
-	flooded, ready := r.pushBytes > r.maxBytes, r.head >= r.pushes[0].from
+	flooded, ready := r.pushBytes > r.maxBytes, r.ready(r.pushes[0])
 	r.mu.Unlock()
 	if ready {
 		notify(r.wake)
@@ -98,7 +107,7 @@ func (c *conn) closeSlow(limit string) {
 // replies, so that a message from before an unsubscription precedes its confirmation.
 func (r *ring) messages() []push {
 	n := 0
-	for ; n < len(r.pushes) && r.pushes[n].from <= r.head; n++ {
+	for ; n < len(r.pushes) && r.ready(r.pushes[n]); n++ {
 		size := len(r.pushes[n].b) + pushOverhead
 		r.pushBytes -= size
 		r.takenBytes += size
@@ -106,7 +115,13 @@ func (r *ring) messages() []push {
 	if n == 0 {
 		return nil
 	}
-	r.taken, r.pushes = r.pushes[:n], append([]push(nil), r.pushes[n:]...)
+	if n < len(r.pushes)/2 { // copy the smaller part: a long pipeline takes its invalidations one by one
+		r.taken = slices.Clone(r.pushes[:n])
+		clear(r.pushes[:n])
+		r.pushes = r.pushes[n:]
+	} else {
+		r.taken, r.pushes = r.pushes[:n], append([]push(nil), r.pushes[n:]...)
+	}
 	return r.taken
 }
 
@@ -120,7 +135,7 @@ func (c *conn) sendMessages(w *wire.Writer, pushes []push) bool {
 	}
 	r.mu.Unlock()
 	for _, p := range pushes {
-		if p.change != nil && r.sawChange(*p.change) {
+		if r.needless(p) {
 			continue
 		}
 		if len(p.b) > bulkDirect {

@@ -66,6 +66,8 @@ func (c *conn) evict(reason memory.Kind) {
 	case memory.Replies:
 		c.srv.stats.slow.Add(1)
 		c.srv.cfg.Log.Warn("unread replies exceed the memory budget; connection closed", "remote", remote)
+	case memory.Kept:
+		c.srv.cfg.Log.Warn("subscriptions and watched keys exceed the memory budget; connection closed", "remote", remote)
 	default:
 		c.srv.cfg.Log.Warn("incomplete requests exceed the memory budget; connection closed", "remote", remote)
 	}
@@ -77,14 +79,17 @@ func (c *conn) evict(reason memory.Kind) {
 func (c *conn) awaitBuffers() bool {
 	in, account, held := &c.srv.intake, c.ring.account, c.rd.Buffered()
 	if c.multi != nil {
-		held += c.multi.bytes + len(c.multi.list)*queuedRoom
+		held += c.multi.bytes + len(c.multi.list)*queuedRoom + c.multi.args*argumentBytes
 	}
-	if change := account.Set(memory.Input, held); change > 0 {
+	// The start of the next request keeps the buffer of a large one, which is at most half empty otherwise.
+	if account.Set(memory.Input, max(held, c.rd.Pinned()/2)) > 0 {
 		c.srv.Shed()
-	} else if change < 0 {
+	}
+	if held/memory.Unit < c.inputUnits {
 		c.req = command.Request{} // its arguments would pin the buffer of a large request
 		c.endTurn()
 	}
+	c.inputUnits = held / memory.Unit
 	c.trimSpare()
 	for waited := false; ; waited = true {
 		account.Progress(memory.Input) // it has sent something, or waits through no fault of its own

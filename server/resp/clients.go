@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/server/access"
 	"github.com/raftkv/raftkv/server/resp/internal/command"
 )
@@ -20,9 +22,14 @@ func init() { register(clientCommands) }
 func clientCommands(*Server) []row {
 	const acrossNodes = command.Local | command.Admin | command.Loading | command.NoScript | command.FlushFirst
 	onOff := func(c *conn, args [][]byte) {
-		if !command.Is(args[2], "on") && !command.Is(args[2], "off") {
+		switch on := command.Is(args[2], "on"); {
+		case !on && !command.Is(args[2], "off"):
 			c.w.Error(command.ErrSyntax)
 			return
+		case command.Is(args[1], "no-evict"):
+			c.noEvict = on
+		default:
+			c.noTouch = on
 		}
 		c.w.Status("OK")
 	}
@@ -88,6 +95,46 @@ type shared struct {
 
 	mu                    sync.Mutex
 	name, libName, libVer string
+	modes                 modes // only the reader writes it
+}
+
+// modes is the reader's state that CLIENT LIST shows.
+type modes struct {
+	multi, tracking, bcast, noEvict, noTouch bool
+	queued, watched                          int32
+	redirect                                 *conn
+}
+
+// shareModes publishes the reader's state if it has changed.
+func (c *conn) shareModes() {
+	m := modes{tracking: c.track.on, bcast: c.track.bcast, redirect: c.track.redirect, noEvict: c.noEvict, noTouch: c.noTouch, watched: int32(len(c.watches))}
+	if c.multi != nil {
+		m.multi, m.queued = true, int32(len(c.multi.list))
+	}
+	if m != c.shared.modes {
+		c.shared.mu.Lock()
+		defer c.shared.mu.Unlock()
+		c.shared.modes = m
+	}
+}
+
+// flags returns the letters of CLIENT LIST, in Redis's order.
+func (c *conn) flags(m modes) string {
+	_, unix := c.nc.LocalAddr().(*net.UnixAddr)
+	var letters []byte
+	for _, f := range []struct {
+		letter byte
+		set    bool
+	}{
+		{'O', c.shared.monitor.Load()}, {'P', c.shared.subscriber()}, {'x', m.multi}, {'b', c.waiting.now.Load()},
+		{'t', m.tracking}, {'R', m.redirect != nil && m.redirect.ctx.Err() != nil}, {'B', m.bcast},
+		{'U', unix}, {'r', c.shared.stale.Load()}, {'e', m.noEvict}, {'T', m.noTouch},
+	} {
+		if f.set {
+			letters = append(letters, f.letter)
+		}
+	}
+	return cmp.Or(string(letters), "N")
 }
 
 func (s *shared) subscriber() bool {
@@ -102,6 +149,7 @@ func (s *shared) setName(name string) {
 
 // share tells others of the command under way, as flush does.
 func (c *conn) share() {
+	c.shareModes()
 	c.shared.cmd.Store(c.newest)
 	c.shared.at.Store(time.Now().UnixNano())
 }
@@ -205,14 +253,7 @@ func (c *conn) remote() string {
 // Redis says of its buffers is not known here, and 0.
 func (c *conn) describe() string {
 	now := time.Now()
-	flags, cmd, user := "N", "NULL", "(superuser)"
-	if c.shared.stale.Load() {
-		flags = "r"
-	}
-	subs := &c.shared.subs
-	if c.shared.subscriber() {
-		flags = "P"
-	}
+	cmd, user, subs := "NULL", "(superuser)", &c.shared.subs
 	if last := c.shared.cmd.Load(); last != nil {
 		cmd = last.FullName()
 	}
@@ -220,14 +261,18 @@ func (c *conn) describe() string {
 		user = u.Name()
 	}
 	c.shared.mu.Lock()
-	name, libName, libVer := c.shared.name, c.shared.libName, c.shared.libVer
+	name, libName, libVer, m := c.shared.name, c.shared.libName, c.shared.libVer, c.shared.modes
 	c.shared.mu.Unlock()
+	if !m.multi {
+		m.queued = -1
+	}
+	lasting := c.ring.account.Held(memory.Tracked) + c.ring.account.Held(memory.Kept)
 	slots, bytes := c.ring.load()
-	return fmt.Sprintf("id=%d addr=%v laddr=%v fd=-1 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=-1 qbuf=0 qbuf-free=0"+
+	return fmt.Sprintf("id=%d addr=%v laddr=%v fd=-1 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d qbuf=0 qbuf-free=0"+
 		" argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
 		c.id, c.remote(), c.nc.LocalAddr(), name, int(now.Sub(c.since)/time.Second), int(now.Sub(time.Unix(0, c.shared.at.Load()))/time.Second),
-		flags, c.shared.db.Load(), subs[plainChannel].Load(), subs[channelPattern].Load(), subs[shardChannel].Load(),
-		slots, bytes, bytes, cmd, user, c.shared.redirect.Load(), c.shared.proto.Load(), libName, libVer)
+		c.flags(m), c.shared.db.Load(), subs[plainChannel].Load(), subs[channelPattern].Load(), subs[shardChannel].Load(),
+		m.queued, m.watched, slots, bytes, bytes+lasting, cmd, user, c.shared.redirect.Load(), c.shared.proto.Load(), libName, libVer)
 }
 
 // load is how many replies are due and how many bytes are held for them.

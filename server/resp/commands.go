@@ -112,14 +112,16 @@ func commandInfo(s *Server, w *wire.Writer, args [][]byte) {
 		allCommands(s, w, args)
 		return
 	}
-	w.Array(len(args) - 2)
-	for _, name := range args[2:] {
-		if cmd := s.table.find(name); cmd != nil {
-			describe(w, cmd)
-		} else {
-			w.NullArray()
+	writeBounded(w, func(w *wire.Writer) {
+		w.Array(len(args) - 2)
+		for _, name := range args[2:] {
+			if cmd := s.table.find(name); cmd == nil {
+				w.NullArray()
+			} else if describe(w, cmd); w.Len() > maxLocalReply {
+				return
+			}
 		}
-	}
+	})
 }
 
 func commandList(s *Server, w *wire.Writer, args [][]byte) {
@@ -164,7 +166,7 @@ func commandDocs(s *Server, w *wire.Writer, args [][]byte) {
 			list = append(list, cmd)
 		}
 	}
-	documents(w, list)
+	writeBounded(w, func(w *wire.Writer) { documents(w, list) })
 }
 
 // documents writes commands as COMMAND DOCS does. The arguments are one text,
@@ -172,6 +174,9 @@ func commandDocs(s *Server, w *wire.Writer, args [][]byte) {
 func documents(w *wire.Writer, list []*row) {
 	w.Map(len(list))
 	for _, cmd := range list {
+		if w.Len() > maxLocalReply {
+			return
+		}
 		w.BulkString(cmd.FullName())
 		n := 4
 		if cmd.Syntax != "" {

@@ -33,6 +33,7 @@ type Config struct {
 	AdminTimeout  time.Duration // for a membership change or a transfer; default 30 s
 	AuthTimeout   time.Duration // a connection that must authenticate and doesn't for so long is closed; default 10 s
 	PipelinePause time.Duration // without a request, after which a pipeline is taken to have ended; default 100 ms
+	CutOffAfter   time.Duration // without a leader, after which subscribers and tracking clients are closed and refused; default 5 s
 	Access        *access.Store // the users; default: everybody may do everything
 	Scripts       *Scripts      // those of the node behind the server; default: EVAL is refused
 	Waits         *Waits        // those of the node behind the server; default: BLPOP and its like don't wait
@@ -106,6 +107,7 @@ func (c Config) withDefaults() Config {
 	def(&c.SubmitTimeout, 100*time.Millisecond)
 	def(&c.AdminTimeout, 30*time.Second)
 	def(&c.AuthTimeout, 10*time.Second)
+	def(&c.CutOffAfter, 5*time.Second)
 	def(&c.PipelinePause, 100*time.Millisecond)
 	if c.MasterName == "" {
 		c.MasterName = "mymaster"

@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/internal/sys"
 	"github.com/raftkv/raftkv/node"
+	"github.com/raftkv/raftkv/raft"
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/access"
 	"github.com/raftkv/raftkv/server/resp/internal/command"
@@ -41,18 +42,20 @@ type conn struct {
 	selected command.Selection
 	stale    bool // READONLY
 	subs     [channelKinds]names
+	subPeaks [channelKinds]int // see compact
 	track    tracking
-	subBytes int          // of the names in subs
-	mute     mute         // CLIENT REPLY
-	newest   *row         // the last one received; nil if unknown
-	running  *row         // has started and has no slot yet
-	slow     *slow        // notes on the one under way, if it may be slow
-	audit    *auditRecord // of the request being built
-	wrote    bool         // the current pipeline has a write that may take effect
-	exports  bool         // SYNC was its last request
-	bounded  bool         // the socket has a deadline for reading
-	last     bool         // close after the reply under way
-	ended    bool         // the client sends nothing more
+	noted    *trackedRequest // for the next slot; may be nil
+	subBytes int             // of the names in subs
+	mute     mute            // CLIENT REPLY
+	newest   *row            // the last one received; nil if unknown
+	running  *row            // has started and has no slot yet
+	slow     *slow           // notes on the one under way, if it may be slow
+	audit    *auditRecord    // of the request being built
+	wrote    bool            // the current pipeline has a write that may take effect
+	exports  bool            // SYNC was its last request
+	bounded  bool            // the socket has a deadline for reading
+	last     bool            // close after the reply under way
+	ended    bool            // the client sends nothing more
 
 	req   command.Request
 	batch []node.Request
@@ -60,9 +63,15 @@ type conn struct {
 	arena []byte // of the data of the batch
 	next  uint64 // number of the first slot in slots
 
-	multi      *multi // nil outside of MULTI
-	watches    []watched
-	watchBytes int
+	multi        *multi // nil outside of MULTI
+	watches      []watched
+	watchBytes   int
+	watchRefused bool // EXEC must abort
+
+	noEvict, noTouch bool // only CLIENT LIST uses them
+
+	inputUnits int // of the buffered input at the last read, in memory.Unit
+	localBytes int // of the replies in slots that were made here
 
 	room, bytes, perRead int // what may still be added before the ring must be asked
 
@@ -70,14 +79,16 @@ type conn struct {
 
 	commands int // understood since the last flush
 
-	lookahead int // commands that the next OpPipeline may have
-	popped    []popped
+	lookahead int    // commands that the next OpPipeline may have
 	abandoned func() // cancels the wait that the client left behind
 
 	writing sync.Mutex       // held by the writer, or by DeliverInline in its place; guards this group
 	hungUp  bool             // it sends no more replies, see hangsUp
 	try     func([]byte) int // writes without blocking; may be nil
 	unsent  []byte           // what the socket did not take of an inline reply
+
+	poppedMu sync.Mutex
+	popped   []popped
 
 	// Shared.
 	shared   shared
@@ -109,10 +120,11 @@ func newConn(s *Server, nc net.Conn, id uint64) *conn {
 
 // Deliver fills reply slots; node.Sink.
 func (c *conn) Deliver(replies []node.Reply) {
-	size := 0
+	size, index := 0, raft.Index(0)
 	for i := range replies {
-		size += len(replies[i].Result)
+		size, index = size+len(replies[i].Result), max(index, replies[i].Index)
 	}
+	c.srv.hub.noteReply(index)
 	if size >= memory.Unit {
 		c.srv.Shed() // the node refuses reads long before the hard limit, but not a write that was applied
 	}
@@ -395,6 +407,7 @@ func (c *conn) request(r *command.Request) {
 	s.proto, s.read, s.mute, s.bytes = int8(c.w.Proto), kind != node.Write, c.mute.take(), len(data)
 	c.auditLater(r.Spec, r.Args)
 	s.audit = c.takeAudit()
+	s.tracked, c.noted = c.noted, nil
 	c.slow, c.running = nil, nil
 	c.room--
 	c.bytes -= len(data)
@@ -438,9 +451,13 @@ func (c *conn) answer() {
 	s.mute, s.slow = c.mute.take() && !push, c.slow
 	c.slow = nil
 	c.w.Reset(4 << 10)
+	c.trackAnswer(&s)
 	c.slots = append(c.slots, s)
 	c.room--
 	c.bytes -= s.bytes
+	if c.localBytes += s.bytes; c.localBytes >= memory.Unit {
+		c.bytes = 0 // reserve hands them to the ring, which charges them
+	}
 }
 
 // The commonest replies, which every connection shares.
@@ -486,6 +503,7 @@ func (c *conn) addSlots() (refusal error) {
 	}
 	c.srv.stats.commands.Add(uint64(c.commands))
 	c.commands = 0
+	c.shareModes()
 	c.shared.cmd.Store(c.newest)
 	now := time.Now()
 	c.shared.at.Store(now.UnixNano())
@@ -500,6 +518,10 @@ func (c *conn) addSlots() (refusal error) {
 	if ready && !c.sendInline(nil) {
 		notify(c.ring.wake)
 	}
+	if c.localBytes >= memory.Unit {
+		c.srv.Shed()
+	}
+	c.localBytes = 0
 	c.next += uint64(len(c.slots))
 	clear(c.slots)
 	c.slots = c.slots[:0]

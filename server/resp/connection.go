@@ -72,6 +72,9 @@ func help(s *Server, w *wire.Writer, args [][]byte) {
 }
 
 func ping(c *conn, args [][]byte) {
+	if c.track.on || c.subscribed() > 0 {
+		c.awaitDelivery(pingWait) // clients send PING to collect invalidations and messages
+	}
 	if len(args) > 2 || !c.onlySubscriber() {
 		pong(&c.w, args)
 		return
@@ -95,11 +98,13 @@ func pong(w *wire.Writer, args [][]byte) {
 }
 
 func quit(c *conn, _ [][]byte) {
+	c.awaitMessages()
 	c.w.Status("OK")
 	c.last = true
 }
 
 func reset(c *conn, _ [][]byte) {
+	c.awaitMessages()
 	c.unsubscribeAll()
 	c.unmonitor()
 	c.untrack()
@@ -109,7 +114,7 @@ func reset(c *conn, _ [][]byte) {
 	c.stale = false
 	c.shared.stale.Store(false)
 	c.shared.setName("")
-	c.mute = mute{}
+	c.mute, c.noEvict, c.noTouch = mute{}, false, false
 	c.endMulti()
 	c.setUser(c.users.Open())
 }

@@ -95,6 +95,8 @@ A transaction or script that exceeds a limit has no effect. [limits.md](limits.m
 		{"subscriptions, or tracked prefixes, per connection", "-", fmt.Sprintf("%d or %d, %s in total", maxSubscriptions, maxPrefixes, size(maxSubscribedBytes)), "an error; the connection stays open"},
 		{"unread messages per subscriber", "redis.output_bytes", size(c.OutputBytes), "the connection is closed"},
 		{"tracked keys per connection", "-", fmt.Sprintf("%d, %s in total", maxTracked, size(maxTrackedBytes)), "the client's whole cache is invalidated"},
+		{"reply of COMMAND DOCS or COMMAND INFO, or of a transaction's local commands", "-", size(maxLocalReply), "an error in its place"},
+		{"a request in MONITOR; the slow log", "-", size(maxMonitorBytes) + "; " + size(maxSlowBytes), "truncated"},
 		{"unanswered commands per connection", "redis.pipeline", fmt.Sprint(c.Pipeline), "backpressure"},
 		{"buffered requests and replies per connection", "redis.output_bytes", size(c.OutputBytes), "backpressure; closed at four times as much"},
 		{"time a client reads none of a reply, except subscribers and MONITOR", "redis.write_timeout", c.WriteTimeout.String(), "the connection is closed"},

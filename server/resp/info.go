@@ -141,7 +141,7 @@ func infoMemory(s *Server, st *infoSource, add func(string, any)) {
 	add("allocator_frag_bytes", m.HeapInuse-m.HeapAlloc)
 	add("allocator_rss_ratio", fmt.Sprintf("%.2f", float64(resident)/float64(m.HeapInuse)))
 	add("allocator_rss_bytes", resident-m.HeapInuse)
-	clients := s.cfg.Pool.Used(memory.Input, memory.Requests, memory.Bodies, memory.Replies, memory.Messages)
+	clients := s.cfg.Pool.Used(memory.Input, memory.Requests, memory.Bodies, memory.Replies, memory.Messages, memory.Tracked, memory.Kept)
 	add("mem_clients_normal", clients)
 	add("mem_not_counted_for_evict", clients+int64(st.LogBytes))
 	if data := s.memory(); s.cfg.Memory != nil {

@@ -14,6 +14,7 @@ const inlineBytes = 4 << 10
 
 // DeliverInline implements node.InlineSink.
 func (c *conn) DeliverInline(reply node.Reply) {
+	c.srv.hub.noteReply(reply.Index)
 	if !c.sendInline(&reply) {
 		c.Deliver([]node.Reply{reply})
 	}
@@ -55,7 +56,7 @@ func (r *ring) takeSole(reply *node.Reply, out *slot) bool {
 		return false
 	}
 	switch s := &r.slots[r.head&uint64(len(r.slots)-1)]; {
-	case s.last || s.mute || s.audit != nil:
+	case s.last || s.mute || s.audit != nil || s.tracked != nil && s.tracked.writes:
 		return false
 	case reply == nil:
 		if s.local == nil || len(s.local) > inlineBytes {

@@ -1,11 +1,20 @@
 package resp
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
+
+// isLarge reports whether a result is an array whose reply may be too long to format in one piece.
+// parts are those of a transaction, or nil. The reply to INFO is far longer than its result.
+func isLarge(result []byte, parts []part) bool {
+	large := len(result) > writeChunk || slices.ContainsFunc(parts, func(p part) bool { return isInfo(p.spec) })
+	return large && len(result) > 0 && statemachine.ResultKind(result[0]) == statemachine.ResultArray
+}
 
 // writeLarge sends the reply for an encoded array a page at a time. It returns false if the connection must be closed.
 func (c *conn) writeLarge(w *wire.Writer, s *slot, result []byte) (ok bool) {
@@ -26,11 +35,12 @@ func (c *conn) writeLarge(w *wire.Writer, s *slot, result []byte) (ok bool) {
 	return true
 }
 
-// answerPaged gives the large result of a blocking command the next slot, for the writer to format.
+// answerPaged gives the large result of a blocking command or a transaction the next slot, for the writer to format.
 func (c *conn) answerPaged(cmd *command.Spec, s slot, result []byte) {
 	s.cmd, s.done, s.mute, s.bytes = cmd, true, c.mute.take(), len(result)
 	s.reply = node.Reply{Outcome: node.Applied, Result: result}
 	c.running = nil
+	c.trackAnswer(&s)
 	c.slots = append(c.slots, s)
 	c.room--
 	c.bytes -= s.bytes

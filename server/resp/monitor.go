@@ -34,6 +34,9 @@ func (c *conn) unmonitor() {
 	s.monitored.Store(len(s.monitors) > 0)
 }
 
+// maxMonitorBytes is how much of a request MONITOR shows. Quoting can make it four times as long.
+const maxMonitorBytes = 256 << 10
+
 // show tells monitors of a request, or of a command that a script runs here: then by is nil.
 func (s *Server) show(by *conn, db statemachine.DB, cmd *row, args [][]byte) {
 	if !s.monitored.Load() || cmd.Flags&(command.Secret|command.Admin) != 0 {
@@ -44,14 +47,19 @@ func (s *Server) show(by *conn, db statemachine.DB, cmd *row, args [][]byte) {
 		who = by.remote()
 	}
 	now := time.Now().UnixMicro()
-	var b strings.Builder
-	fmt.Fprintf(&b, "+%d.%06d [%d %s]", now/1e6, now%1e6, db, who)
-	for _, a := range args {
-		b.WriteByte(' ')
-		b.WriteString(quote(a))
+	b := fmt.Appendf(nil, "+%d.%06d [%d %s]", now/1e6, now%1e6, db, who)
+	for i, a := range args {
+		left := maxMonitorBytes - len(b)
+		if left <= 0 {
+			b = fmt.Appendf(b, ` "... (%d more arguments)"`, len(args)-i)
+			break
+		}
+		if more := len(a) - left; more > 0 {
+			a = fmt.Appendf(a[:left:left], "... (%d more bytes)", more)
+		}
+		b = append(append(b, ' '), quote(a)...)
 	}
-	b.WriteString("\r\n")
-	line := &message{b: []byte(b.String())}
+	line := &message{b: append(b, "\r\n"...)}
 	s.monitorMu.Lock()
 	defer s.monitorMu.Unlock()
 	for m, from := range s.monitors {

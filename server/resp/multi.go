@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/node"
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/resp/internal/command"
@@ -24,6 +25,7 @@ import (
 type multi struct {
 	list   []queued
 	bytes  int  // of arguments
+	args   int  // their number
 	failed bool // one could not be queued: EXEC refuses
 
 	// A small transaction fits in here and allocates nothing.
@@ -98,7 +100,7 @@ func multiCommands(*Server) []row {
 			Syntax: "key [key ...]", Summary: "Abort the next transaction if one of these keys changes"}, run: watch},
 		{Spec: command.Spec{Name: "unwatch", Arity: 1, Flags: command.Loading | command.Fast | command.NoScript,
 			Group: "transactions", Since: "2.2.0", Cost: "O(1)", Summary: "Unwatch all keys"},
-			local: func(c *conn, _ [][]byte) { c.watches, c.watchBytes = nil, 0; c.w.Status("OK") }},
+			local: func(c *conn, _ [][]byte) { c.unwatch(); c.w.Status("OK") }},
 	}
 }
 
@@ -121,7 +123,23 @@ func discard(c *conn, _ [][]byte) {
 }
 
 // endMulti forgets the block and the watched keys.
-func (c *conn) endMulti() { c.multi, c.watches, c.watchBytes = nil, nil, 0 }
+func (c *conn) endMulti() {
+	c.multi = nil
+	c.unwatch()
+}
+
+func (c *conn) unwatch() {
+	c.watches, c.watchBytes, c.watchRefused = nil, 0, false
+	c.keep(0)
+}
+
+// refuseWatch answers a WATCH that exceeds a limit. A pipelined transaction must not run without it.
+func (c *conn) refuseWatch(text string) bool {
+	c.watchRefused = true
+	c.w.Error(text)
+	c.answer()
+	return true
+}
 
 // rejected answers a request that can't be run, whatever the state is. It is the end of the block around it.
 func (c *conn) rejected(name []byte, text string) {
@@ -163,6 +181,7 @@ func (c *conn) queue(cmd *row, args [][]byte) {
 		q.args[i] = room[from:len(room):len(room)]
 	}
 	c.multi.bytes += size
+	c.multi.args += len(args)
 	c.multi.list = append(c.multi.list, q)
 	c.answerQueued()
 }
@@ -211,10 +230,12 @@ func watch(c *conn, args [][]byte) bool {
 		size += len(key) + queuedRoom
 	}
 	if c.watchBytes+size > maxWatchBytes {
-		c.w.Error("ERR this connection watches too many keys (" + strconv.Itoa(maxWatchBytes) + " bytes); UNWATCH first")
-		c.answer()
-		return true
+		return c.refuseWatch("ERR this connection watches too many keys (" + strconv.Itoa(maxWatchBytes) + " bytes); UNWATCH first")
 	}
+	if !c.keep(size + size/8) {
+		return c.refuseWatch(errKeptMemory)
+	}
+	defer c.keep(0)
 	keys := make([]string, len(args)-1)
 	for i, key := range args[1:] {
 		keys[i] = string(key)
@@ -261,7 +282,7 @@ func exec(c *conn, args [][]byte) bool {
 	switch m := c.multi; {
 	case len(args) != 1 && (len(args) != 4 || !command.Is(args[1], "once")):
 		text = "EXECABORT Transaction discarded because of: ERR wrong number of arguments for 'exec' command"
-	case m.failed:
+	case m.failed || c.watchRefused:
 		text = "EXECABORT Transaction discarded because of previous errors."
 	case len(args) == 4:
 		once := c.srv.table.byName["once"]
@@ -363,8 +384,17 @@ func exec(c *conn, args [][]byte) bool {
 	r.Cmd = block
 	r.Stale = c.stale && len(watches) == 0
 	c.request(r)
-	c.slots[len(c.slots)-1].parts = parts
+	c.setParts(parts)
 	return true
+}
+
+// setParts makes the newest slot that of a transaction.
+func (c *conn) setParts(parts []part) {
+	s, size := &c.slots[len(c.slots)-1], 0
+	for i := range parts {
+		size += partBytes + len(parts[i].local)
+	}
+	s.parts, s.bytes, c.bytes = parts, s.bytes+size, c.bytes-size
 }
 
 // belowLevel reports whether the cluster is known to be below a level.
@@ -391,7 +421,15 @@ func (c *conn) execAndWait(block statemachine.Command, parts []part, selects boo
 	default:
 		kind = node.Read
 	}
-	res, text, ok := c.await(kind, statemachine.AppendCommand(nil, block))
+	result, text, ok := c.awaitEncoded(kind, statemachine.AppendCommand(nil, block))
+	if isLarge(result, parts) {
+		c.runLocalParts(parts)
+		c.answerPaged(&c.srv.table.byName["exec"].Spec, slot{proto: int8(c.w.Proto), last: c.last, slow: c.slow}, result)
+		c.slow = nil
+		c.setParts(parts)
+		return true
+	}
+	res, text := decodeAwaited(result, text)
 	switch {
 	case !ok:
 		return false
@@ -413,12 +451,13 @@ func (c *conn) execAndWait(block statemachine.Command, parts []part, selects boo
 // finish answers a block whose results are there, and runs what this node answers.
 func (c *conn) finish(parts []part, results []statemachine.Result) {
 	c.w.Array(len(parts))
+	left := maxLocalReply
 	for _, p := range parts {
 		switch {
 		case p.local != nil:
 			c.w.Raw(p.local)
 		case p.run != nil:
-			p.run.cmd.local(c, p.run.args)
+			c.w.Raw(c.runQueued(p.run, &left))
 		case len(results) > 0:
 			p.spec.WriteReply(c.srv.env, &c.w, &results[0], p.aux)
 			results = results[1:]
@@ -427,6 +466,36 @@ func (c *conn) finish(parts []part, results []statemachine.Result) {
 		}
 	}
 	c.answer()
+}
+
+// runLocalParts runs the commands of a transaction that this node answers.
+func (c *conn) runLocalParts(parts []part) {
+	left := maxLocalReply
+	for i, p := range parts {
+		if p.run != nil {
+			parts[i] = part{local: append([]byte{}, c.runQueued(p.run, &left)...)}
+		}
+	}
+}
+
+// runQueued runs a local command of a transaction and returns its reply. A reply that is much longer than its
+// request takes the difference from left, and is replaced with an error once nothing is left.
+func (c *conn) runQueued(q *queued, left *int) []byte {
+	outer := c.w
+	c.w = wire.Writer{Proto: outer.Proto}
+	q.cmd.local(c, q.args)
+	reply := c.w.Bytes()
+	outer.Proto = c.w.Proto
+	c.w = outer
+	excess := len(reply) - len(errLocalReply)
+	for _, a := range q.args {
+		excess -= len(a) + queuedRoom
+	}
+	if excess > 0 && *left <= 0 {
+		return errorReply(errLocalReply)
+	}
+	*left -= max(excess, 0)
+	return reply
 }
 
 // replyTransaction writes the result of a transaction that has no local commands.
@@ -462,6 +531,9 @@ const awaitedSlot = 1 << 63
 
 // ask is flush with one more request, which shares the batch's commit, and waits for its reply. Not ok: the connection is over.
 func (c *conn) ask(kind node.Kind, data []byte) (rep node.Reply, ok bool) {
+	if c.track.on && c.noted == nil && kind == node.Write {
+		c.noted = c.newTrackedRequest(true)
+	}
 	refusal := c.addSlots()
 	err := c.ring.await(kind)
 	if err == nil {
@@ -483,17 +555,39 @@ func (c *conn) ask(kind node.Kind, data []byte) (rep node.Reply, ok bool) {
 
 // await is ask for the result. text is the error reply if there is none.
 func (c *conn) await(kind node.Kind, data []byte) (res statemachine.Result, text string, ok bool) {
-	c.wrote = c.wrote || kind == node.Write
-	rep, ok := c.ask(kind, data)
-	c.takeAudit().finish(&rep)
+	result, text, ok := c.awaitEncoded(kind, data)
 	if !ok {
 		return res, "", false
 	}
-	if rep.Outcome != node.Applied {
-		return res, outcomeText(rep.Outcome, rep.Err, kind != node.Write), true
+	if len(result) >= memory.Unit { // MIGRATE holds it, and a copy, while its target is slow; the next read ends the charge
+		c.ring.account.Set(memory.Input, c.rd.Buffered()+2*len(result))
+		c.srv.Shed()
 	}
-	if res, text, ok = decoded(rep.Result); text == "" && res.Kind == statemachine.ResultError {
+	res, text = decodeAwaited(result, text)
+	return res, text, true
+}
+
+// awaitEncoded is await without decoding. result is nil unless the request was applied.
+func (c *conn) awaitEncoded(kind node.Kind, data []byte) (result []byte, text string, ok bool) {
+	c.wrote = c.wrote || kind == node.Write
+	rep, ok := c.ask(kind, data)
+	c.takeAudit().finish(&rep)
+	switch {
+	case !ok:
+		return nil, "", false
+	case rep.Outcome != node.Applied:
+		return nil, outcomeText(rep.Outcome, rep.Err, kind != node.Write), true
+	}
+	return rep.Result, "", true
+}
+
+// decodeAwaited decodes a result unless there is a failure, and returns the error reply if there is one.
+func decodeAwaited(result []byte, failure string) (res statemachine.Result, text string) {
+	if failure != "" {
+		return res, failure
+	}
+	if res, text, _ = decoded(result); text == "" && res.Kind == statemachine.ResultError {
 		text = string(res.Bytes)
 	}
-	return res, text, ok
+	return res, text
 }

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/raftkv/raftkv/internal/memory"
+	"github.com/raftkv/raftkv/raft"
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/access"
 	"github.com/raftkv/raftkv/server/feed"
@@ -122,7 +124,13 @@ type hub struct {
 	mu      sync.RWMutex
 	subs    [channelKinds]map[string]subscribers
 	tracked tracked
-	reading *reading // nil while nobody subscribes
+	reading *reading          // nil while nobody subscribes
+	peaks   [channelKinds]int // of subs, see compact
+	account *memory.Account   // for what the subscribers of a channel share
+
+	delivery delivery
+	replied  atomic.Uint64 // the highest index of a reply
+	hurrying atomic.Bool   // a read of conn.delivered is in flight
 }
 
 // subscribers of one channel or pattern, and from when on.
@@ -143,7 +151,16 @@ type reading struct {
 }
 
 func newHub(s *Server) *hub {
-	return &hub{srv: s, subs: [channelKinds]map[string]subscribers{{}, {}, {}}, tracked: newTracked()}
+	return &hub{
+		srv: s, subs: [channelKinds]map[string]subscribers{{}, {}, {}}, account: s.cfg.Pool.Open(nil),
+		tracked:  tracked{clients: map[*conn]*tracker{}, byKey: map[string]*trackedKey{}, byPrefix: map[string]*trackedPrefix{}},
+		delivery: delivery{through: everything, waiting: map[chan struct{}]deliveryWait{}},
+	}
+}
+
+// charge adds the memory of a channel to the pool, or with sign -1 removes it. The caller holds mu.
+func (h *hub) charge(sign int, name string) {
+	h.account.Set(memory.Kept, h.account.Held(memory.Kept)+sign*(channelBytes+len(name)))
 }
 
 // add subscribes a connection. The feed is read before it returns, so that no
@@ -157,8 +174,13 @@ func (h *hub) add(c *conn, name string, kind channelKind, slot uint64) error {
 	m := h.subs[kind]
 	if m[name] == nil {
 		m[name] = make(subscribers)
+		h.charge(+1, name)
 	}
-	m[name][c] = since{slot, h.srv.cfg.Feed.Newest()}
+	at := h.srv.cfg.Feed.Newest()
+	if replied := feed.End(raft.Index(h.replied.Load())); at.Before(replied) {
+		at = replied // a follower may not have applied a PUBLISH that it has answered
+	}
+	m[name][c] = since{slot, at}
 	return nil
 }
 
@@ -166,10 +188,12 @@ func (h *hub) add(c *conn, name string, kind channelKind, slot uint64) error {
 func (h *hub) remove(c *conn, kind channelKind, names ...string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	m := h.subs[kind]
 	for _, name := range names {
+		m := h.subs[kind]
 		if delete(m[name], c); len(m[name]) == 0 {
 			delete(m, name)
+			h.subs[kind] = compact(m, &h.peaks[kind])
+			h.charge(-1, name)
 		}
 	}
 	h.rest()
@@ -180,9 +204,13 @@ func (h *hub) read() error {
 	if h.reading != nil {
 		return nil
 	}
-	sub, err := h.srv.cfg.Feed.Subscribe(feed.Options{Now: true, Lossless: true})
+	applied, advances := h.srv.cfg.Feed.Applied()
+	sub, err := h.srv.cfg.Feed.Subscribe(feed.Options{Now: true, Lossless: true, Progress: true})
 	if err != nil {
 		return err
+	}
+	if advances {
+		h.delivery.advance(applied)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &reading{sub: sub, cancel: cancel}
@@ -203,9 +231,15 @@ func (h *hub) read() error {
 // rest ends that if nobody needs it. The caller holds mu.
 func (h *hub) rest() {
 	if h.reading != nil && len(h.subs[plainChannel])+len(h.subs[channelPattern])+len(h.subs[shardChannel]) == 0 && h.tracked.idle() {
-		h.reading.cancel()
-		h.reading = nil
+		h.stopReading()
 	}
+}
+
+// stopReading needs mu.
+func (h *hub) stopReading() {
+	h.reading.cancel()
+	h.reading = nil
+	h.delivery.advance(everything)
 }
 
 // wants tells whether an event of the feed may become a message.
@@ -226,6 +260,7 @@ func (h *hub) distribute(ctx context.Context, r *reading) {
 			}
 		}
 		if err == nil {
+			h.reach(r, r.sub.After())
 			r.delivered.Store(new(r.sub.After()))
 			continue
 		}
@@ -235,8 +270,27 @@ func (h *hub) distribute(ctx context.Context, r *reading) {
 			h.srv.cfg.Log.Warn("messages were lost; subscribers are disconnected", "err", err)
 			h.cutAll(r)
 		}
+		h.reach(r, feed.End(everything))
 		return
 	}
+}
+
+// reach records that the events up to a place are delivered.
+func (h *hub) reach(r *reading, at feed.Place) {
+	through := at.Index
+	if _, advances := h.srv.cfg.Feed.Applied(); !advances {
+		through = everything
+	} else if at != feed.End(at.Index) {
+		through-- // more changes of that entry may follow
+	}
+	defer h.lockTracked()()
+	if h.reading != r {
+		return
+	}
+	if h.tracked.batch.index <= through {
+		h.sendBatch()
+	}
+	h.delivery.advance(through)
 }
 
 // deliver makes the messages of one event. It returns false if another goroutine does by now.
@@ -246,6 +300,7 @@ func (h *hub) deliver(r *reading, e *feed.Event) bool {
 	if h.reading != r {
 		return false
 	}
+	h.invalidate(e)
 	if e.Kind == statemachine.ChangeMessage {
 		h.message(e.At, e.Key, e.Value)
 		return true
@@ -254,7 +309,6 @@ func (h *hub) deliver(r *reading, e *feed.Event) bool {
 		h.send(e.At, shardChannel, nil, e.Key, e.Value)
 		return true
 	}
-	h.invalidate(e)
 	set := h.srv.events.Load()
 	if !set.wants(&e.Change) {
 		return true
@@ -317,8 +371,7 @@ func (h *hub) cutAll(r *reading) {
 	if h.reading != r {
 		return
 	}
-	r.cancel()
-	h.reading = nil
+	defer h.stopReading() // last, or replies that wait for the feed would be sent without their invalidations
 	for _, m := range h.subs {
 		for _, to := range m {
 			for c := range to {
@@ -326,11 +379,10 @@ func (h *hub) cutAll(r *reading) {
 			}
 		}
 	}
-	for c := range h.tracked.keys {
-		c.kill()
-	}
-	for c := range h.tracked.bcast {
-		c.kill()
+	for c, t := range h.tracked.clients {
+		if c.kill(); t.redirect != nil {
+			t.redirect.kill()
+		}
 	}
 }
 
@@ -418,6 +470,10 @@ func (c *conn) confirm(kind channelKind, verb string, name []byte) {
 }
 
 func (c *conn) subscribe(args [][]byte, kind channelKind) {
+	if c.srv.cutOff() {
+		c.w.Error(errCutOff)
+		return
+	}
 	mine := &c.subs[kind]
 	if slices.ContainsFunc(args[1:], mayNotify) {
 		c.flush() // what stands before it need not wait
@@ -441,14 +497,19 @@ func (c *conn) subscribe(args [][]byte, kind channelKind) {
 				c.w.Error("ERR this connection has " + strconv.Itoa(maxSubscriptions) + " subscriptions, the most it can have")
 				break
 			}
-			if err := c.srv.hub.add(c, string(name), kind, behind); err != nil {
+			if !c.keep(subscriptionBytes + len(name)) {
+				c.w.Error(errKeptMemory)
+				break
+			}
+			kept := string(name)
+			if err := c.srv.hub.add(c, kept, kind, behind); err != nil {
 				c.w.Error("TRYAGAIN " + err.Error())
 				break
 			}
 			if *mine == nil {
 				*mine = make(names)
 			}
-			(*mine)[string(name)] = struct{}{}
+			(*mine)[kept] = struct{}{}
 			c.subBytes += len(name)
 		}
 		c.confirm(kind, "subscribe", name)
@@ -457,6 +518,7 @@ func (c *conn) subscribe(args [][]byte, kind channelKind) {
 }
 
 func (c *conn) unsubscribe(args [][]byte, kind channelKind) {
+	c.awaitMessages()
 	mine := c.subs[kind]
 	list := args[1:]
 	if len(list) == 0 {
@@ -469,8 +531,9 @@ func (c *conn) unsubscribe(args [][]byte, kind channelKind) {
 		c.confirm(kind, "unsubscribe", nil)
 	}
 	for _, name := range list {
-		if _, has := mine[string(name)]; has {
-			delete(mine, string(name))
+		if _, has := c.subs[kind][string(name)]; has {
+			delete(c.subs[kind], string(name))
+			c.subs[kind] = compact(c.subs[kind], &c.subPeaks[kind])
 			c.subBytes -= len(name)
 			c.srv.hub.remove(c, kind, string(name))
 		}
@@ -500,6 +563,7 @@ func (c *conn) subscriptionsChanged() {
 		c.shared.subs[kind].Store(int32(len(mine)))
 	}
 	c.judge()
+	c.keep(0)
 }
 
 // onlySubscriber tells whether the connection takes commands about subscriptions

@@ -47,6 +47,8 @@ func (s *Server) look() {
 					s.looks.now.Store(ratesOf(was, st, now.Sub(at)))
 					s.silent("", now)
 					s.sampleMemory()
+					s.closeUninformed()
+					s.hub.trimTracked()
 					was, at = st, now
 				}
 			}

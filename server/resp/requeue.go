@@ -47,10 +47,15 @@ type popped struct {
 
 // notePopped keeps a result, which gets the next reply slot, until the writer has sent it.
 func (c *conn) notePopped(inner statemachine.Command, result []byte) {
+	c.poppedMu.Lock()
+	defer c.poppedMu.Unlock()
 	c.popped = append(c.popped, popped{inner, c.next + uint64(len(c.slots)), result})
 }
 
+// dropSent frees the results that the client has received. Reader and writer call it.
 func (c *conn) dropSent() {
+	c.poppedMu.Lock()
+	defer c.poppedMu.Unlock()
 	sent := c.sent.Load()
 	c.popped = slices.DeleteFunc(c.popped, func(p popped) bool { return p.slot < sent })
 }

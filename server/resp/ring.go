@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/internal/memory"
 	"github.com/raftkv/raftkv/node"
+	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/server/resp/internal/command"
 	"github.com/raftkv/raftkv/statemachine"
 )
@@ -33,6 +34,8 @@ type slot struct {
 	at    int64  // when the request was handed over, by Server.clock
 	parts []part // of EXEC
 	audit *auditRecord
+
+	tracked *trackedRequest // may be nil
 }
 
 // ring holds the replies of one connection in the order of its requests.
@@ -60,6 +63,10 @@ type ring struct {
 
 	outbox
 	scriptKeys []scriptKey // for NOLOOP, by ascending slot
+
+	// With tracking, the reply to a write waits until its invalidations are in the outbox.
+	delivered func(raft.Index) bool // if it reports false, the writer is woken later
+	written   raft.Index            // of the last such reply that was taken
 
 	refusal refusal
 	usage   ringUsage
@@ -241,6 +248,9 @@ func (r *ring) fill(replies []node.Reply) (flooded bool) {
 func (r *ring) settle(n uint64, rep *node.Reply, audited *auditLine) {
 	s := &r.slots[n&uint64(len(r.slots)-1)]
 	s.reply, s.done = *rep, true
+	if s.tracked != nil {
+		s.tracked.answered(rep.Index)
+	}
 	if r.scriptKeys != nil && rep.Outcome == node.Applied {
 		r.scriptRan(n, rep.Index)
 	}
@@ -301,6 +311,15 @@ func (r *ring) take(out []slot) (n int, pushes []push, more bool) {
 				break // the last write to end wakes the writer
 			}
 		}
+		if q := s.tracked; q != nil && q.writes {
+			index := raft.Index(q.upTo.Load())
+			if !r.delivered(index) {
+				break
+			}
+			if r.written = max(r.written, index); len(r.pushes) > 0 && r.ready(r.pushes[0]) {
+				stop = r.head + 1
+			}
+		}
 		r.usage.sending += s.bytes
 		r.pop(&out[n])
 		n++
@@ -332,6 +351,9 @@ func (r *ring) pop(out *slot) {
 	s := &r.slots[r.head&uint64(len(r.slots)-1)]
 	*out = *s
 	r.bytes -= s.bytes
+	if s.tracked != nil {
+		s.tracked.popped = true
+	}
 	if s.read {
 		r.guess = max(64, len(s.reply.Result), r.guess-r.guess/8)
 	}

@@ -17,9 +17,10 @@ type slowlog struct {
 	threshold atomic.Int64 // microseconds from which on a request is kept; 0: each one, below: none
 	keep      atomic.Int64 // most entries
 
-	mu   sync.Mutex
-	next int64
-	list []slow // newest last
+	mu    sync.Mutex
+	next  int64
+	list  []slow // newest last
+	bytes int    // of list
 }
 
 type slow struct {
@@ -39,11 +40,31 @@ const (
 	maxSlow      = 10_000
 )
 
+// maxSlowBytes bounds the memory of the entries. It holds maxSlow short requests.
+const maxSlowBytes = 3 << 20
+
+// bytes returns about the memory of an entry.
+func (e *slow) bytes() int {
+	const entryBytes = 128
+	n := entryBytes + len(e.peer)
+	for _, a := range e.args {
+		n += argumentBytes + cap(a)
+	}
+	return n
+}
+
 func (l *slowlog) trim() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if n := int64(len(l.list)) - l.keep.Load(); n > 0 {
-		l.list = append([]slow(nil), l.list[n:]...)
+	l.dropOldest()
+}
+
+// dropOldest enforces the limits. It needs mu.
+func (l *slowlog) dropOldest() {
+	for int64(len(l.list)) > l.keep.Load() || l.bytes > maxSlowBytes {
+		l.bytes -= l.list[0].bytes()
+		l.list[0] = slow{}
+		l.list = l.list[1:]
 	}
 }
 
@@ -79,9 +100,8 @@ func (l *slowlog) end(e *slow) {
 	e.id = l.next
 	l.next++
 	l.list = append(l.list, *e)
-	if n := int64(len(l.list)) - l.keep.Load(); n > 0 {
-		l.list = l.list[n:]
-	}
+	l.bytes += e.bytes()
+	l.dropOldest()
 }
 
 func init() { register(slowCommands) }
@@ -108,7 +128,7 @@ func slowCommands(*Server) []row {
 					l := &s.slowlog
 					l.mu.Lock()
 					defer l.mu.Unlock()
-					l.list = nil
+					l.list, l.bytes = nil, 0
 					w.Status("OK")
 				}},
 		}},

@@ -23,6 +23,7 @@ func trackingPair(t *testing.T, options string) (k, other *talker, changed func(
 		for got := k.hear(); got != ">[invalidate [marker]]"; got = k.hear() {
 			heard = append(heard, got)
 		}
+		k.expect("new", "get marker")
 		return heard
 	}
 }
@@ -110,15 +111,18 @@ func TestInvalidationsAreRedirected(t *testing.T) {
 	// In RESP3 the target needs no subscription.
 	target.expect("+RESET", "reset")
 	target.say("hello 3")
+	k.expect("nil", "get k")
 	other.expect("+OK", "set k 2")
 	heard(target, ">[invalidate [k]]")
 
 	k.say("hello 3")
 	other.expect(":1", "client kill id "+id)
+	k.expect("2", "get k")
 	other.expect("+OK", "set k 3")
 	heard(k, ">[tracking-redir-broken :"+id+"]")
 	k.expect("[flags [+on +broken_redirect] redirect :"+id+" prefixes []]", "client trackinginfo")
 	k.expect("+OK", "client tracking on")
+	k.expect("3", "get k")
 	other.expect("+OK", "set k 4")
 	heard(k, ">[invalidate [k]]")
 }

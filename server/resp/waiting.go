@@ -40,6 +40,14 @@ func wait(c *conn, args [][]byte) bool {
 		c.request(r)
 		return true
 	}
+	if size := 2*statemachine.EncodedSize(r.Cmd) + len(args)*blockedArgumentBytes; size > freeBlockedBytes {
+		if !c.keep(size) {
+			c.w.Error(errKeptMemory)
+			c.answer()
+			return true
+		}
+		defer c.keep(0)
+	}
 	cmd, aux := r.Spec, r.Aux
 	inner := r.Cmd
 	inner.Args = nil
@@ -55,8 +63,11 @@ func wait(c *conn, args [][]byte) bool {
 	result, text, end := c.waitFor(blockedCommand{inner: inner}, limit)
 	c.waiting.now.Store(false)
 	res := statemachine.Result{Kind: statemachine.ResultNil}
-	if len(result) > writeChunk && cmd.Group == "stream" { // popped elements are decoded, so that they can be put back
+	if len(result) > writeChunk {
 		c.wrote = c.wrote || !inner.Op.ReadOnly()
+		if cmd.Group != "stream" {
+			c.notePopped(inner, result)
+		}
 		c.answerPaged(cmd, slot{aux: aux, proto: int8(c.w.Proto)}, result)
 		return true
 	} else if result != nil {

@@ -86,6 +86,7 @@ func (c *conn) writeReady(d *desk) (more, ok bool) {
 		}
 		if n == 0 && len(pushes) == 0 {
 			ok := c.send(w)
+			c.dropSent()
 			c.leave()
 			return more && ok, ok
 		}
@@ -160,7 +161,7 @@ func (c *conn) writeReply(w *wire.Writer, s *slot, results *statemachine.ResultD
 		w.Error(outcomeText(s.reply.Outcome, s.reply.Err, s.read))
 		return true
 	}
-	if b := s.reply.Result; len(b) > writeChunk && statemachine.ResultKind(b[0]) == statemachine.ResultArray {
+	if b := s.reply.Result; isLarge(b, s.parts) {
 		return c.writeLarge(w, s, b)
 	}
 	res, err := results.Decode(s.reply.Result)

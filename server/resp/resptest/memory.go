@@ -34,6 +34,7 @@ type Memory struct {
 	mu      sync.Mutex
 	machine *statemachine.Machine
 	scripts *resp.Scripts
+	feed    *feed.Hub // nil unless Start made it
 	index   raft.Index
 	term    raft.Term
 	status  node.Status
@@ -75,6 +76,14 @@ func (m *Memory) Elect() {
 	m.term++
 	m.index++
 	m.machine.Apply(raft.Entry{EntryID: raft.EntryID{Term: m.term, Index: m.index}, Type: raft.EntryNoop, Time: m.now()}, nil)
+	m.advance()
+}
+
+// advance reports the applied entries to the feed.
+func (m *Memory) advance() {
+	if m.feed != nil {
+		m.feed.Advance(m.index)
+	}
 }
 
 // Status is the node as it is now.
@@ -127,6 +136,7 @@ func (m *Memory) now() raft.Time { return max(raft.Time(m.Now().UnixNano()), m.m
 
 func (m *Memory) apply(data []byte, at raft.Time) []byte {
 	m.index++
+	defer m.advance()
 	defer func() { m.size.Store(new(m.machine.Memory())) }()
 	return m.machine.Apply(raft.Entry{EntryID: raft.EntryID{Term: m.term, Index: m.index}, Type: raft.EntryCommand, Time: at, Data: data}, nil)
 }
@@ -229,6 +239,8 @@ func Start(t testing.TB, m *Memory, cfg resp.Config) (addr string, s *resp.Serve
 	if cfg.Feed == nil {
 		cfg.Feed = feed.New(feed.Config{}, m.machine.Applied().Index)
 		m.machine.Observe(cfg.Feed.Observe)
+		m.feed = cfg.Feed
+		m.advance()
 	}
 	m.size.Store(new(m.machine.Memory()))
 	cfg.Memory = func() statemachine.Memory { return *m.size.Load() }

@@ -28,6 +28,7 @@ const (
 )
 
 func (h *memoryHooks) Applied() {
+	h.d.feed.Advance(h.machine.Applied().Index)
 	h.pollCollector()
 	if n := h.d.node.Metrics().Snapshots.Load(); n != h.snapshots {
 		h.snapshots = n

@@ -31,7 +31,7 @@ func (d *daemon) serveSentinel(ctx context.Context) error {
 	cfg := resp.Config{
 		Presentation: resp.AsSentinel, MasterName: c.Sentinel.MasterName, SentinelPortOffset: portOf(c.Sentinel.Listen) - portOf(c.Redis.Listen),
 		HideReplicas: c.Redis.Standalone, Clients: c.Redis.Clients, ValueBytes: sentinelBytes, CommandBytes: sentinelBytes, OutputBytes: sentinelBytes,
-		WriteTimeout: c.Redis.WriteTimeout, Connected: d.connected, Version: d.version, Log: d.log,
+		WriteTimeout: c.Redis.WriteTimeout, Connected: d.connected, Pool: &d.pool, Version: d.version, Log: d.log,
 	}
 	var changes resp.Admin
 	if c.Sentinel.Auth != "none" {

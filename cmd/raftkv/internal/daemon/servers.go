@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"time"
 
 	"github.com/raftkv/raftkv/config"
 	"github.com/raftkv/raftkv/node"
@@ -24,8 +25,14 @@ func (d *daemon) clientConfig() resp.Config {
 		KeyBytes: int(c.Limits.KeyBytes), ValueBytes: int(c.Limits.ValueBytes), CommandBytes: int(c.Limits.CommandBytes),
 		WriteTimeout: c.Redis.WriteTimeout, Access: d.access, Moved: c.Redis.Follower == "moved", Encrypted: d.clientTLS != nil, Stop: func() { d.fail(nil) }, Feed: d.feed, Events: c.Redis.NotifyKeyspaceEvents, Version: d.version, Log: d.log, LogLevel: d.control.level,
 		CloseUnavailable: c.Redis.OnUnavailable == "close", Presentation: d.presentation(), MasterName: c.Sentinel.MasterName,
-		NoSentinel: !c.Sentinel.OnClientPort,
+		NoSentinel: !c.Sentinel.OnClientPort, CutOffAfter: cutOffAfter(c),
 	}
+}
+
+// cutOffAfter is how long a node has no leader before it ends subscriptions, tracking and watches.
+// No ordinary election takes as long.
+func cutOffAfter(c config.Config) time.Duration {
+	return max(10*c.Raft.ElectionTimeout(), 5*time.Second)
 }
 
 // listenClients binds the port of clients, last of all.
@@ -61,7 +68,7 @@ func (d *daemon) attachHTTP(c config.Config) {
 		Backend: httpBackend{d}, Feed: d.feed, Users: d.access, Backup: d.backup, Hosts: strings.Fields(c.HTTP.Hosts),
 		KeyBytes: int(c.Limits.KeyBytes), ValueBytes: int(c.Limits.ValueBytes), CommandBytes: int(c.Limits.CommandBytes),
 		Databases: c.Redis.Databases, Requests: c.HTTP.Requests, BodyBytes: int64(c.HTTP.BodyBytes), WriteTimeout: c.HTTP.WriteTimeout,
-		ResponseBytes: int64(d.shares.conversionBytes()), Pool: &d.pool, OutOfService: d.refusesClients,
+		CutOffAfter: cutOffAfter(c), ResponseBytes: int64(d.shares.conversionBytes()), Pool: &d.pool, OutOfService: d.refusesClients,
 	})
 }
 
