@@ -61,7 +61,7 @@ func clientCommands(*Server) []row {
 				Summary: "List the connections of this node; in standalone mode, of all nodes"}, local: clientList},
 			{Spec: command.Spec{Name: "no-evict", Arity: 3,
 				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "7.0.0", Cost: "O(1)",
-				Syntax: "ON | OFF", Summary: "Accepted and ignored: clients are never evicted"}, local: onOff},
+				Syntax: "ON | OFF", Summary: "Accepted and ignored: any client may be closed when the memory for clients runs out"}, local: onOff},
 			{Spec: command.Spec{Name: "no-touch", Arity: 3, Flags: command.Local | command.Loading | command.NoScript,
 				Since: "7.2.0", Cost: "O(1)", Syntax: "ON | OFF", Summary: "Accepted and ignored"}, local: onOff},
 			{Spec: command.Spec{Name: "reply", Arity: 3, Flags: command.Local | command.Loading | command.NoScript,

@@ -3,13 +3,11 @@ package resp
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/raftkv/raftkv/server/resp/internal/command"
-	"github.com/raftkv/raftkv/statemachine"
 )
 
-// Docs returns docs/commands.md, the reference of commands, errors and limits.
+// Docs returns docs/commands.md, the reference of commands and errors.
 func Docs() string {
 	var b strings.Builder
 	b.WriteString(`# Commands
@@ -21,6 +19,7 @@ Any node accepts any command. raftkv reports Redis ` + redisVersion + ` and repl
 - **write**: replicated through the Raft log, and on a quorum's disks when acknowledged.
 - **read**: linearizable; after READONLY, served from local state that may be stale.
 - **local**: answered by this node, even without a leader, unless it changes a setting of the cluster.
+- **transaction**: WATCH is a read. EXEC is a write if any of its commands is, and otherwise a read. The others are local.
 - **cluster**: changes the whole cluster, such as its membership or users.
 
 | Command | Kind | Since Redis | Complexity | Description |
@@ -33,6 +32,8 @@ Any node accepts any command. raftkv reports Redis ` + redisVersion + ` and repl
 		}
 		kind := "local"
 		switch {
+		case c.Group == "transactions":
+			kind = "transaction"
 		case c.Flags&command.Write != 0:
 			kind = "write"
 		case c.Flags&command.Read != 0:
@@ -69,61 +70,6 @@ The prefix of an error says whether the request was applied. See [handling error
 	for _, p := range prefixes() {
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", p.prefix, p.outcome, p.means)
 	}
-	b.WriteString(`
-## Limits
-
-A transaction or script that exceeds a limit has no effect. [limits.md](limits.md) explains how to change the settings.
-
-| Limit | Setting | Default | When exceeded |
-|---|---|---|---|
-`)
-	c, l := Config{}.withDefaults(), statemachine.DefaultLimits()
-	for _, r := range [][4]string{
-		{"key", "limits.key_bytes", size(c.KeyBytes), "an error that names the limit; the connection stays open"},
-		{"value", "limits.value_bytes", size(c.ValueBytes), "the same; the value is read and discarded"},
-		{"request", "limits.command_bytes", size(c.CommandBytes), "the same"},
-		{"arguments of a request, commands of a transaction", "limits.command_bytes / 48", "1,048,576 (the maximum; never below 65,536)", "the same"},
-		{"stored value or element", "value-bytes", "32 MiB", "the same"},
-		{"line (inline request, header)", "-", "64 KiB", "protocol error; the connection is closed"},
-		{"bulk string", "-", "512 MiB", "protocol error; the connection is closed"},
-		{"connections", "redis.clients", fmt.Sprint(c.Clients), "`ERR max number of clients reached`"},
-		{"sessions", "sessions, session-idle", fmt.Sprintf("%d, each until %s after its last use", l.Sessions, strings.TrimSuffix((time.Duration(l.SessionIdle)*time.Millisecond).String(), "0m0s")), "the least recently used one expires: `SESSIONEXPIRED`"},
-		{"stored results per session", "session-results, session-result-bytes", fmt.Sprintf("the newest %d, %s in total", l.SessionResults, size(int(l.SessionResultBytes))), "the oldest are dropped: `SEQOLD`"},
-		{"arguments of a request before AUTH", "-", "10 of 16 KiB", "protocol error; the connection is closed"},
-		{"time to authenticate", "-", c.AuthTimeout.String(), "the connection is closed"},
-		{"wrong passwords from one address", "-", "10 per minute", "all its attempts are throttled to four per second; `BUSY` if the wait would exceed 5 s"},
-		{"subscriptions, or tracked prefixes, per connection", "-", fmt.Sprintf("%d or %d, %s in total", maxSubscriptions, maxPrefixes, size(maxSubscribedBytes)), "an error; the connection stays open"},
-		{"unread messages per subscriber", "redis.output_bytes", size(c.OutputBytes), "the connection is closed"},
-		{"tracked keys per connection", "-", fmt.Sprintf("%d, %s in total", maxTracked, size(maxTrackedBytes)), "the client's whole cache is invalidated"},
-		{"reply of COMMAND DOCS or COMMAND INFO, or of a transaction's local commands", "-", size(maxLocalReply), "an error in its place"},
-		{"a request in MONITOR; the slow log", "-", size(maxMonitorBytes) + "; " + size(maxSlowBytes), "truncated"},
-		{"unanswered commands per connection", "redis.pipeline", fmt.Sprint(c.Pipeline), "backpressure"},
-		{"buffered requests and replies per connection", "redis.output_bytes", size(c.OutputBytes), "backpressure; closed at four times as much"},
-		{"time a client reads none of a reply, except subscribers and MONITOR", "redis.write_timeout", c.WriteTimeout.String(), "the connection is closed"},
-		{"glob pattern, from its first `*`, `?` or `[`", "-", size(command.MaxPatternBytes), "an error; the connection stays open"},
-		{"a script's writes and reply", "limits.command_bytes", size(c.CommandBytes), "an error"},
-		{"data processed by a script's commands", "script-bytes", "1 GiB", "an error"},
-		{"Lua instructions of a script; a command counts as 50", "script-steps", "10,000,000", "an error"},
-		{"elements sorted, searched, combined or fetched by SORT, per command, transaction or script", "request-elements", "4,194,304; down to 1,048,576 with little memory", "an error"},
-		{"replies of a transaction before its last command", "-", "64 MiB; less with little memory", "an error"},
-		{"elements and patterns processed by SORT", "-", "256 MiB", "an error"},
-		{"negative count of SRANDMEMBER, HRANDFIELD and ZRANDMEMBER", "-", "1,048,576", "an error"},
-		{"loaded scripts", "-", "8 MiB in total, 1 MiB each; each one beyond 1,000 counts 512 bytes more", "an error; scripts that EVAL added are evicted, and at most 1,000"},
-		{"a reply", "-", "256 MiB; [less with little memory](memory.md#sizing)", "an error"},
-		{"blocked commands in the cluster", "-", "100,000, 64 MiB in total", "an error"},
-		{"users", "-", "1,000, 4 MiB in total", "an error"},
-		{"function libraries", "-", "1,000, 8 MiB in total", "an error"},
-		{"COUNT of a scan", "-", fmt.Sprint(command.MaxScanCount), "capped"},
-		{"open SCAN cursors per node", "-", fmt.Sprintf("1/64 of the memory budget, at least 4 MiB; %d bytes each, plus a key", command.CursorOverhead), "the least recently used gets `ERR invalid cursor`"},
-	} {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", r[0], r[1], r[2], r[3])
-	}
+	b.WriteString("\n## Limits\n\nSee [limits.md](limits.md).\n")
 	return b.String()
-}
-
-func size(n int) string {
-	if n%(1<<20) == 0 {
-		return fmt.Sprintf("%d MiB", n>>20)
-	}
-	return fmt.Sprintf("%d KiB", n>>10)
 }

@@ -53,6 +53,13 @@ func limitsTable() string {
 	return b.String()
 }
 
+func size(n int) string {
+	if n%(1<<20) == 0 {
+		return fmt.Sprintf("%d MiB", n>>20)
+	}
+	return fmt.Sprintf("%d KiB", n>>10)
+}
+
 func TestLimitsPageIsUpToDate(t *testing.T) {
 	const (
 		path  = "../../docs/limits.md"
