@@ -46,6 +46,8 @@ type NodeStatus struct {
 	UptimeSeconds float64  `json:"uptime_seconds"`
 	// ClockSkewSeconds is how far the node's system clock is ahead of the cluster; negative if it is behind.
 	ClockSkewSeconds float64 `json:"clock_skew_seconds,omitempty"`
+	// HeldLevel is the cluster version at which the node's cluster.max_version holds the cluster; 0 if it does not.
+	HeldLevel uint32 `json:"held_level,omitempty"`
 	// Priority is the node's node.priority.
 	Priority int `json:"priority,omitempty"`
 	// Joining lists the nodes that are joining automatically. Only the leader knows them.

@@ -109,7 +109,9 @@ func openStopped(dir string) (_ *stopped, err error) {
 	if err := refuseDiverged(dir); err != nil {
 		return nil, err
 	}
-	if s.log, err = raftlog.Open(filepath.Join(dir, daemon.LogDir), raftlog.Options{Released: func([]raft.Entry) {}}); err != nil {
+	if s.log, err = raftlog.Open(filepath.Join(dir, daemon.LogDir), raftlog.Options{
+		Released: func([]raft.Entry) {}, Snapshot: func() raft.EntryID { return daemon.VerifiedSnapshot(dir) },
+	}); err != nil {
 		return nil, exitWith(daemon.LogCode(err), err)
 	}
 	if s.durable, err = s.log.Load(); err != nil {

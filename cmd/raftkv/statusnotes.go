@@ -15,6 +15,9 @@ func clusterNotes(rows []client.NodeStatus) (lines []string) {
 	if !ok {
 		return nil
 	}
+	if note := heldNote(rows); note != "" {
+		lines = append(lines, note)
+	}
 	for _, j := range leader.Joining {
 		if !j.Blocked { // those are among the leader's warnings
 			lines = append(lines, j.Name+" is joining: "+j.Step)
@@ -41,6 +44,22 @@ func clusterNotes(rows []client.NodeStatus) (lines []string) {
 			millisText(own), leader.Name, best, millisText(bestTrip)))
 	}
 	return lines
+}
+
+// heldNote names the nodes that hold the cluster version; it is empty if there are none.
+func heldNote(rows []client.NodeStatus) string {
+	var names []string
+	var level uint32
+	for _, r := range rows {
+		if r.HeldLevel != 0 {
+			names, level = append(names, r.Name), min(cmp.Or(level, r.HeldLevel), r.HeldLevel)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the cluster version is held at %d by %s: to finish the upgrade, unset cluster.max_version there and restart one at a time",
+		level, strings.Join(names, ", "))
 }
 
 // distantSeconds is how much another leader must save to be suggested: more than the noise of a busy local network.

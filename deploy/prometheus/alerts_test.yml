@@ -186,6 +186,25 @@ tests:
         alertname: RaftkvBackupOld
         exp_alerts: [{exp_labels: {severity: warning, job: kv}, exp_annotations: {summary: "kv has no backup of the last 26 hours", description: "raftkv status says why."}}]
 
+  - name: damaged files
+    interval: 1m
+    input_series:
+      - {series: 'raftkv_damaged_files_total{job="kv",instance="n1"}', values: 0x5 1x70}
+      - {series: 'raftkv_unrepaired_files{job="kv",instance="n1"}', values: 0x5 1x15 0x55}
+      - {series: 'raftkv_damaged_files_total{job="kv",instance="n2"}', values: 1x76} # found at startup
+      - {series: 'process_start_time_seconds{job="kv",instance="n2"}', values: 0x76}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: RaftkvFilesDamaged
+        exp_alerts:
+          - {exp_labels: {severity: warning, job: kv, instance: n1}, exp_annotations: {summary: "n1 found damaged or missing files", description: &damaged "It repairs them by itself, and its log names them. Check its disk, and what else writes to its data directory."}}
+          - {exp_labels: {severity: warning, job: kv, instance: n2}, exp_annotations: {summary: "n2 found damaged or missing files", description: *damaged}}
+      - {eval_time: 75m, alertname: RaftkvFilesDamaged}
+      - {eval_time: 10m, alertname: RaftkvFilesUnrepaired}
+      - eval_time: 18m
+        alertname: RaftkvFilesUnrepaired
+        exp_alerts: [{exp_labels: {severity: critical, job: kv, instance: n1}, exp_annotations: {summary: "n1 cannot repair its damaged files", description: "Do not restart it. raftkv status says why."}}]
+
   - name: a failed read of the log
     interval: 1m
     input_series:

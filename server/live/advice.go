@@ -161,7 +161,7 @@ func (a *Absence) sentence() string { return a.Name + " is " + a.Text + "." }
 // upgrade describes a rolling upgrade that has not reached all nodes; empty: there is none.
 func upgrade(nodes []Node) string {
 	names := map[string][]string{} // by version
-	var unknown []string
+	var unknown, holding []string
 	var level, supported uint32
 	for _, n := range nodes {
 		if n.Silent > 0 || !n.Known {
@@ -172,10 +172,15 @@ func upgrade(nodes []Node) string {
 		names[version] = append(names[version], n.Name)
 		if n.Data != nil {
 			level, supported = max(level, n.Data.Level), max(supported, n.Data.MaxLevel)
+			if n.Data.HeldLevel != 0 {
+				holding = append(holding, n.Name)
+			}
 		}
 	}
 	held := "New features are enabled once all are upgraded."
-	if level < supported {
+	if len(holding) > 0 {
+		held = fmt.Sprintf("The cluster version is held at %d by cluster.max_version on %s.", level, List(holding))
+	} else if level < supported {
 		held = fmt.Sprintf("The cluster version stays at %d, and rises to %d once all are upgraded.", level, supported)
 	}
 	switch {
@@ -187,6 +192,8 @@ func upgrade(nodes []Node) string {
 		return fmt.Sprintf("An upgrade is unfinished: the nodes run different versions. %s. %s", strings.Join(groups, "; "), held)
 	case level < supported && len(unknown) > 0:
 		return fmt.Sprintf("An upgrade is unfinished: the version of %s is unknown. %s", List(unknown), held)
+	case len(holding) > 0:
+		return held
 	}
 	return ""
 }

@@ -41,6 +41,7 @@ func TestAdvice(t *testing.T) {
 		{"what a node says of itself", cluster(3, func(n []Node) { n[1].Warnings = []string{"tls.cert ends soon: renew it"} }), []string{"warning n2: tls.cert ends soon: renew it."}},
 		{"an upgrade", cluster(3, func(n []Node) { n[1].Version = "2" }), []string{"hint different versions. n1 and n3: 1; n2: 2. New features"}},
 		{"an upgrade to a new cluster version", cluster(3, func(n []Node) { n[1].Version, n[1].Data = "2", &Data{Level: 5, MaxLevel: 6} }), []string{"hint stays at 5, and rises to 6"}},
+		{"a held upgrade", cluster(3, func(n []Node) { n[1].Data = &Data{Level: 6, MaxLevel: 7, HeldLevel: 6} }), []string{"hint held at 6 by cluster.max_version on n2"}},
 		{"an upgrade waits for a node that is down", cluster(3, func(n []Node) { n[0].Data, n[2].Silent = &Data{Level: 5, MaxLevel: 6}, 3 }), []string{"bad n3 doesn't answer", "hint the version of n3 is unknown"}},
 		{"an older program", cluster(3, func(n []Node) { n[1].Known = false }), []string{"hint n2 reports no status"}},
 	} {

@@ -359,7 +359,7 @@ func (l *Live) own(st node.Status) Own {
 	s := samples[len(samples)-1]
 	o.Clients, o.DiskFree, o.MemoryUsed, o.MemoryLimit = s.Clients, s.DiskFree, s.MemoryUsed, s.MemoryLimit
 	o.AutoJoin = s.AutoJoin
-	o.Data = &Data{Bytes: st.DataBytes, LimitBytes: st.DataLimitBytes, Keys: s.Keys, Level: st.Level, MaxLevel: st.MaxLevel, Backups: s.Backups}
+	o.Data = &Data{Bytes: st.DataBytes, LimitBytes: st.DataLimitBytes, Keys: s.Keys, Level: st.Level, MaxLevel: st.MaxLevel, HeldLevel: st.HeldLevel, Backups: s.Backups}
 	was := samples[max(0, len(samples)-1-window)]
 	o.Disk, o.Quorum = latency(s.Disk.Minus(samples[0].Disk)), latency(s.Quorum.Minus(was.Quorum)) // a disk has its moments
 	o.Read, o.Write = latency(s.Read.Minus(was.Read)), latency(s.Write.Minus(was.Write))

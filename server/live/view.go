@@ -32,11 +32,12 @@ type Absence struct {
 
 // Data describes the replicated state as one node has it.
 type Data struct {
-	Bytes      int64   `json:"bytes"`       // accounted size
-	LimitBytes int64   `json:"limit_bytes"` // 0: not set yet
-	Keys       int     `json:"keys"`        // in all databases
-	Level      uint32  `json:"level"`       // cluster version in force
-	MaxLevel   uint32  `json:"max_level"`   // that the node's binary supports
+	Bytes      int64   `json:"bytes"`                // accounted size
+	LimitBytes int64   `json:"limit_bytes"`          // 0: not set yet
+	Keys       int     `json:"keys"`                 // in all databases
+	Level      uint32  `json:"level"`                // cluster version in force
+	MaxLevel   uint32  `json:"max_level"`            // that the node's binary supports
+	HeldLevel  uint32  `json:"held_level,omitempty"` // at which the node holds the cluster version
 	Backups    Backups `json:"backups"`
 }
 

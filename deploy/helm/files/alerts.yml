@@ -109,6 +109,22 @@ groups:
           summary: "The disk of {{ $labels.instance }} is slow: p99 write latency is {{ $value | humanizeDuration }}"
           description: "On its machine: iostat -x 1. Writes wait for the disks of a majority."
 
+      - alert: RaftkvFilesDamaged
+        # The second part is for damage that was found at startup, before the first scrape.
+        expr: increase(raftkv_damaged_files_total[1h]) > 0 or (raftkv_damaged_files_total > 0 and time() - process_start_time_seconds < 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} found damaged or missing files"
+          description: "It repairs them by itself, and its log names them. Check its disk, and what else writes to its data directory."
+
+      - alert: RaftkvFilesUnrepaired
+        expr: raftkv_unrepaired_files > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot repair its damaged files"
+          description: "Do not restart it. raftkv status says why."
+
       - alert: RaftkvDiskLow
         expr: raftkv_low_space == 1
         for: 1m

@@ -87,7 +87,13 @@ func (c *cluster) underLoad(faults func(w *selftest.Workload)) {
 // underLoadAt is underLoad with clients at some nodes only.
 func (c *cluster) underLoadAt(nodes []*node, faults func(w *selftest.Workload)) {
 	c.t.Helper()
-	rules, w := selftest.NewRules(), c.workload(nodes)
+	c.underWorkload(c.workload(nodes), faults)
+}
+
+// underWorkload is underLoad with the clients of w.
+func (c *cluster) underWorkload(w *selftest.Workload, faults func(w *selftest.Workload)) {
+	c.t.Helper()
+	rules := selftest.NewRules()
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var watchers sync.WaitGroup
 	defer watchers.Wait()

@@ -41,7 +41,7 @@ func (d *daemon) openNode() error {
 	var logLevel uint32 // the highest in the entries that stay on disk
 	store, err := raftlog.Open(filepath.Join(dir, LogDir), raftlog.Options{
 		LockTimeout: d.cfg.Disk.OpenTimeout, Logger: d.log,
-		Snapshot: func() raft.EntryID { return VerifiedSnapshot(dir) },
+		Snapshot: func() raft.EntryID { d.scrub.found.Add(1); return VerifiedSnapshot(dir) },
 		Released: func(entries []raft.Entry) {
 			for _, e := range entries {
 				logLevel = max(logLevel, statemachine.LevelOf(e))
@@ -205,6 +205,9 @@ func (d *daemon) openSnapshots(dir string, aside bool, load func(raft.SnapshotMe
 	meta, err := s.RestoreOr(d.id.Birth().Configuration(), load)
 	for _, f := range s.Faults() {
 		d.log.Error("snapshot", "fault", f)
+		if errors.Is(f, snapshot.ErrDamaged) {
+			d.scrub.found.Add(1)
+		}
 	}
 	return meta, err
 }

@@ -42,6 +42,8 @@ func (d *daemon) run(ctx, background context.Context, end func(), clients net.Li
 		d.serve("serve clients", func() error { return d.serveRESP(background, d.clients, ln) })
 	}
 	d.serve("watch", func() error { d.watch(background); return nil })
+	d.serve("scrub files", func() error { d.scrubFiles(background); return nil })
+	d.serve("repair files", func() error { d.repairFiles(background); return nil })
 	d.serve("back up", func() error { d.backups.run(background); return nil })
 	d.serve("maintain the memory limit", func() error { d.limit.run(background); return nil })
 	d.serve("watch certificates", func() error { d.watchCertificates(background); return nil })
@@ -216,6 +218,7 @@ func (d *daemon) nodeStatus() node.Status {
 	}
 	memory := d.limit.memory()
 	s.DataBytes, s.DataLimitBytes = memory.Used, memory.Limit()
+	s.Warnings = append(s.Warnings, d.scrub.warnings()...)
 	s.Warnings = append(s.Warnings, d.limit.warnings()...)
 	s.Warnings = append(s.Warnings, d.backups.warnings(time.Now())...)
 	d.joiner.addTo(&s)

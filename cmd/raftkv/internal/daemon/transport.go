@@ -86,6 +86,7 @@ func (d *daemon) snapshotSource(last raft.EntryID, offset uint64) (file readClos
 	if !d.running.Load() {
 		return nil, 0, fmt.Errorf("snapshot %v: this node is still starting: %w", last, fs.ErrNotExist)
 	}
+	d.scrub.onServed(last)
 	return d.snapshots.Source(last, offset)
 }
 
