@@ -41,11 +41,6 @@ var files = strings.Fields(`
 // limits, and those that need minutes.
 const tags = "-needs:debug -needs:pfdebug -needs:repl -needs:save -needs:config-maxmemory -needs:config-resetstat -slow"
 
-// stresser is a test of unit/other that is left out through the follower. It pipelines
-// 100,000 pairs of a write and a read on one connection. A follower sends a read
-// only when the writes before it are answered: minutes.
-const stresser = "PIPELINING stresser (also a regression for the old epoll bug)"
-
 // monitor matches tests of unit/introspection that wait without end for what raftkv doesn't
 // have: MONITOR tells of a script, not of the commands that it calls.
 const monitor = "/^MONITOR can log commands issued by"
@@ -100,9 +95,6 @@ func TestSuite(t *testing.T) {
 					for file := range next {
 						t.Run(strings.ReplaceAll(file, "/", "_"), func(t *testing.T) {
 							without := []string{"--skiptest", monitor, "--skiptest", races, "--skiptest", pauses, "--skiptest", "/^MIGRATE cached"}
-							if mode.nodes > 1 {
-								without = append(without, "--skiptest", stresser)
-							}
 							judge(t, run(t, at, file, without...), list[file])
 						})
 					}
@@ -254,6 +246,8 @@ func unpack(t *testing.T, archive string) string {
 	}
 	// Only the second half of this file needs servers of its own.
 	patch(t, dir, "unit/pubsubshard", `^(start_server.*) external:skip`, "$1")
+	// These two need only SWAPDB.
+	patch(t, dir, "unit/type/stream-cgroups", `\{0\} \{external:skip\}`, "{0}")
 	// After a refused SELECT a connection must select again.
 	patch(t, dir, "unit/other", `catch \{r select 1000000\} err`, "$0; r select 9")
 	// These tests allow a second or less between two commands. Time stands still in a transaction.
@@ -273,7 +267,17 @@ func unpack(t *testing.T, archive string) string {
 	for _, file := range []string{"unit/type/stream", "unit/type/stream-cgroups"} {
 		patch(t, dir, file, `(?m)^ *\$rd XREAD.*BLOCK (0|[0-9]{4,}) .*$`, untilItWaits)
 	}
+	expectRedis74(t, dir)
 	return dir
+}
+
+// expectRedis74 changes the expectations that Redis 7.4 itself no longer meets.
+func expectRedis74(t *testing.T, dir string) {
+	patch(t, dir, "unit/scripting", `(redis.pcall\('b[a-z]+',.*\s+set e\s+\}) \{\*not allowed\*\}`, "$1 {}")
+	patch(t, dir, "unit/scripting", `'blpop','x'`, `'blpop','empty_list'`)
+	patch(t, dir, "unit/scripting", `assert_error ".*BLOCK option from scripts" \{(.*)\}`, "assert_equal {} [$1]")
+	patch(t, dir, "unit/type/stream-cgroups", `(?s)(XREADGROUP: (?:key type changed|swapped DB, key is not).*?assert_error) "\*no longer exists\*"`, "$1 WRONGTYPE*")
+	patch(t, dir, "unit/type/stream-cgroups", `"\*no longer exists\*"`, "NOGROUP*")
 }
 
 // patch replaces what the pattern finds in a file of the suite.
