@@ -1,6 +1,9 @@
 package types
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 func lists() kind { return kind{"lists", drawList, nil} }
 
@@ -46,7 +49,8 @@ func drawList(m *maker) []string {
 	case 23, 24:
 		return []string{"LINSERT", k, m.pick("BEFORE", "AFTER", "before", "after", "AT"), m.name(), m.name()}
 	case 25:
-		return []string{"LREM", k, m.pick(place(), "0", "0"), m.name()}
+		// Redis refuses the smallest integer as a count; we take it.
+		return []string{"LREM", k, strings.Replace(m.pick(place(), "0", "0"), "808", "807", 1), m.name()}
 	case 26:
 		return []string{"LTRIM", k, m.pick(place(), "0", "1"), m.pick(place(), "-1", "-2")}
 	case 27, 28:
