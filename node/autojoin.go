@@ -32,6 +32,8 @@ type Roster struct {
 	Voters []string
 	// Empty are the nodes without data that ask to join. They are forgotten when the leader changes.
 	Empty []raft.Member
+	// ByHand are the names that should vote, if an operator adds and promotes them instead.
+	ByHand []string
 }
 
 // JoinStatus is the leader's account of a node that is joining automatically.
@@ -68,6 +70,16 @@ type joinStep struct {
 }
 
 func (ms *members) setRoster(roster Roster) { ms.join.roster = roster }
+
+// isStandby reports whether a member is a learner that is not on its way to becoming a voter.
+func (ms *members) isStandby(id raft.NodeID) bool {
+	m, ok := ms.membership.Find(id)
+	if !ok || !m.Learner {
+		return false
+	}
+	replaced, _ := holders(ms.membership, m.Name)
+	return replaced == nil && !slices.Contains(ms.join.roster.Voters, m.Name) && !slices.Contains(ms.join.roster.ByHand, m.Name)
+}
 
 // joining returns the status of the nodes that are joining.
 func (ms *members) joining() []JoinStatus { return ms.join.status }

@@ -8,7 +8,8 @@ import "github.com/raftkv/raftkv/raft"
 //	log in memory   0 ................ 3/4 ........... bound
 //	writes          all                ever fewer      none
 type brake struct {
-	on bool
+	on   bool
+	held bool // it has held back a write since the throttle last asked
 	// Bytes that may come until the next tick, below zero if the last ones were too many. Other nodes and scripts have
 	// their own shares, because their writes come at other moments than those that wait here.
 	own, served, scripts int
@@ -23,7 +24,7 @@ const largeTicks = 16
 // renew gives out what may come in this tick, so that the rest of the bound lasts for so many ticks.
 func (b *brake) renew(used, bound, ticks int) {
 	if used <= bound/4*3 {
-		*b = brake{}
+		*b = brake{held: b.held}
 		return
 	}
 	more := max(bound-used, 0)/ticks/2 + 1
@@ -41,6 +42,7 @@ func (b *brake) lets(share *int, size int) bool {
 	if size > b.above {
 		share = &b.large
 	}
+	b.held = b.held || *share <= 0
 	if *share <= 0 {
 		return false
 	}

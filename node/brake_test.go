@@ -245,21 +245,42 @@ func TestTheLargestWriteGetsIn(t *testing.T) {
 
 // While a follower fetches a large state, the leader's log keeps the entries that it needs afterwards. Clients then
 // write more slowly, and none of them gets an error.
-func TestWritesSlowDownWhileAFollowerFetches(t *testing.T) { writeDuringFetch(t, false) }
+func TestWritesSlowDownWhileAFollowerFetches(t *testing.T) {
+	writeDuringFetch(t, fetcher{throttles: true})
+}
 
-func TestFollowerThatDiesDuringAFetchStopsNoWrites(t *testing.T) { writeDuringFetch(t, true) }
+func TestFollowerThatDiesDuringAFetchStopsNoWrites(t *testing.T) {
+	writeDuringFetch(t, fetcher{dies: true})
+}
 
-func writeDuringFetch(t *testing.T, dies bool) {
+func TestOnlyALearnerThatIsToVoteThrottlesWrites(t *testing.T) {
+	t.Run("standby", func(t *testing.T) { writeDuringFetch(t, fetcher{learner: true}) })
+	t.Run("listed as a voter", func(t *testing.T) { writeDuringFetch(t, fetcher{learner: true, listed: true, throttles: true}) })
+}
+
+// fetcher describes the node that fetches a snapshot slowly, and whether that should throttle writes.
+type fetcher struct{ dies, learner, listed, throttles bool }
+
+func writeDuringFetch(t *testing.T, f fetcher) {
 	const bound, took = 200_000, 1000
 	c := newCluster(t, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.Raft.MaxRetainedBytes = bound/8, bound })
 	for _, o := range c.hosts {
 		o.part = 1 << 20
 	}
-	h, late := c.elect(1), c.host(3)
+	h, late, name := c.elect(1), c.host(3), "n3"
+	if f.learner {
+		late, name = c.empty("n4"), "n4"
+		late.part = 1 << 20
+		h.r.Handle(ChangeMember{ID: late.id, Member: &raft.Member{ID: late.id, Name: name, Learner: true}, Done: func(error) {}})
+	}
+	if f.listed {
+		h.r.Handle(Roster{ByHand: []string{name}})
+	}
 	var all []*client
 	for range 8 {
 		all = append(all, h.client())
 	}
+	throttled := ""
 	write := func() {
 		for _, k := range all {
 			if len(k.replies) == int(k.next) {
@@ -267,6 +288,9 @@ func writeDuringFetch(t *testing.T, dies bool) {
 			}
 		}
 		c.tick(1)
+		if warnings := h.r.Status().Warnings; throttled == "" && len(warnings) > 0 {
+			throttled = warnings[0]
+		}
 	}
 	late.down, late.slowFetch = true, true
 	for h.metrics.Snapshots.Load() < 2 {
@@ -280,12 +304,22 @@ func writeDuringFetch(t *testing.T, dies bool) {
 	for i := range uint64(took) {
 		late.events = append(late.events, FetchProgress{Last: late.fetch.Meta.Last, Bytes: 1 + size*i/took})
 		write()
-		if dies && i == 20 {
+		if f.dies && i == 20 {
 			late.down = true
 			break
 		}
 	}
-	if dies {
+	if f.throttles && !strings.HasSuffix(throttled, name+" is fetching a snapshot") || !f.throttles && !f.dies && throttled != "" {
+		t.Errorf("the status warns %q", throttled)
+	}
+	if f.learner && !f.listed { // it starts again with a newer snapshot
+		late.slowFetch = false
+		c.tick(300)
+		if late.r.applied != h.r.applied {
+			t.Errorf("the standby has applied %d of %d entries", late.r.applied, h.r.applied)
+		}
+	}
+	if f.dies {
 		needed := late.fetch.Meta.Last.Index
 		for range took {
 			write()

@@ -50,6 +50,7 @@ type Replica struct {
 
 	waitingBytes int // of the requests in lanes
 	brake        brake
+	throttle     throttleReport
 
 	groups    []*group // reads that wait for confirmation, by id
 	readLists opLists  // for groups and asks
@@ -106,7 +107,7 @@ func NewReplica(cfg Config, durable raft.Durable, d Driver, m *Metrics, tick []b
 	if logDriver == nil && (cfg.LongLogLevel != 0 || len(durable.Spans) > 0) {
 		return nil, errNoLogReader
 	}
-	r.snapshots = snapshotter{env: &r.env, view: r, long: longLog{driver: logDriver}}
+	r.snapshots = snapshotter{env: &r.env, view: r, members: &r.members, long: longLog{driver: logDriver}}
 	r.clocks = newClocks(&r.env)
 	r.members = members{env: &r.env, clocks: &r.clocks, tickets: &r.tickets}
 	r.verifier = verifier{env: &r.env, clocks: &r.clocks}
@@ -413,6 +414,7 @@ func (r *Replica) onTick(ev Tick) {
 	}
 	r.setMembers(s.Config)
 	r.snapshots.maintain(s)
+	r.reportThrottling(s)
 	r.members.endTransfers()
 	r.verifier.propose()
 	r.proposeLevel()

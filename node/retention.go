@@ -45,12 +45,20 @@ func (sn *snapshotter) trackFollowers(s raft.Status) (fetching bool) {
 			}
 		}
 		next = append(next, w)
-		if w.fetched > 0 && sn.tick-w.grewAt <= uint64(sn.cfg.FetchTicks) {
-			fetching, p.fetchTicks = true, max(p.fetchTicks, w.left())
+		if w.fetched > 0 && sn.tick-w.grewAt <= uint64(sn.cfg.FetchTicks) && !sn.dropsStandby(f.ID) {
+			if fetching = true; !sn.members.isStandby(f.ID) {
+				p.fetchTicks = max(p.fetchTicks, w.left())
+			}
 		}
 	}
 	p.followers = next
 	return fetching
+}
+
+// dropsStandby reports whether a member is a standby learner for which the log is too full to wait. It then fetches
+// a newer snapshot. Half of the limit leaves time to take that snapshot before writes slow down.
+func (sn *snapshotter) dropsStandby(id raft.NodeID) bool {
+	return (sn.logBytes() > sn.logLimit()/2 || sn.tailIsFull()) && sn.members.isStandby(id)
 }
 
 // keepFrom returns the first entry to keep in the log. It keeps some entries that the newest snapshot covers, and
@@ -68,7 +76,7 @@ func (sn *snapshotter) keepFrom(s raft.Status, fetching bool) raft.Index {
 	full := sn.logBytes() > sn.logLimit()/4*3 || sn.tailIsFull() || sn.space.Low // where writes slow down or stop
 	for _, f := range s.Followers {
 		switch {
-		case f.ID == s.ID:
+		case f.ID == s.ID || sn.dropsStandby(f.ID):
 		case full && !f.Active: // also if it went down during a fetch
 		case fetching && f.Fetch.Index > 0:
 			keep = min(keep, f.Fetch.Index+1)

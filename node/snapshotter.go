@@ -11,7 +11,8 @@ import (
 // snapshotter decides when this node takes and fetches snapshots, and how much of the log it keeps.
 type snapshotter struct {
 	*env
-	view viewFreezer
+	view    viewFreezer
+	members *members
 
 	save  saveState
 	fetch fetchState

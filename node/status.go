@@ -143,6 +143,7 @@ func (r *Replica) Status() Status {
 	if w := clockWarning(skew); w != "" {
 		s.Warnings = []string{w}
 	}
+	s.Warnings = append(s.Warnings, r.throttle.warnings()...)
 	if s.ApplyStallSeconds = r.applyStall().Seconds(); s.ApplyStallSeconds > 0 {
 		s.NotReady = stallReason(&s)
 	}

@@ -102,6 +102,9 @@ func (j *joiner) run(ctx context.Context) {
 // survey asks the listed addresses at which an empty node may wait.
 func (j *joiner) survey(ctx context.Context, c config.Cluster) (roster node.Roster, problems []node.JoinStatus) {
 	if !c.AutoJoin || j.d.refusal.Load() != nil {
+		for _, v := range c.Voters {
+			roster.ByHand = append(roster.ByHand, v.Name)
+		}
 		return roster, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
