@@ -124,8 +124,8 @@ func (d *daemon) openNode() error {
 	if errors.Is(err, raft.ErrFenced) {
 		return exit.With(exit.Damaged, fmt.Errorf("%w: restore the data directory from a backup, or continue with the current data: raftkv data lift-fence --dir %s", err, dir))
 	} else if errors.Is(err, raft.ErrNoState) {
-		return exit.With(exit.Damaged, fmt.Errorf("%w: its snapshot is missing or damaged in %s. If the cluster has other members: raftkv member remove this one,"+
-			" empty its data directory, and add it again. If it is alone: start a new cluster and raftkv load a dump", err, filepath.Join(dir, SnapshotDir)))
+		return exit.With(exit.Damaged, fmt.Errorf("%w: its snapshot is missing or damaged in %s. If the cluster has other members, %s."+
+			" If it is alone: start a new cluster and raftkv load a dump", err, filepath.Join(dir, SnapshotDir), d.howToReplace()))
 	} else if err != nil {
 		return err
 	}
@@ -163,13 +163,21 @@ func checkLevel(found, known uint32) error {
 	return nil
 }
 
+// howToReplace returns the steps that give this node a new copy of the data.
+func (d *daemon) howToReplace() string {
+	n := d.cfg.Node
+	if !d.joiner.joinsItself(n.Name) {
+		return fmt.Sprintf("replace this one: raftkv member remove %s on one of them, empty %s, start this node, raftkv member add and promote it", n.Name, n.DataDir)
+	}
+	return fmt.Sprintf("replace this one: empty %s, delete node.guard_file if there is one, and start this node, which joins by itself", n.DataDir)
+}
+
 // logFault gives an error of the log its code, and says what to do about damage.
 func (d *daemon) logFault(err error) error {
 	code := LogCode(err)
 	if errors.Is(err, raftlog.ErrCorrupt) {
-		err = fmt.Errorf("%w: nothing was changed; if the other nodes have a quorum, replace this one: raftkv member remove %s on one of"+
-			" them, empty %s, start this node, raftkv member add and promote it; if it is alone, restore a backup, or "+
-			"save what precedes the damage with raftkv data salvage (raftkv data check %s shows details)", err, d.cfg.Node.Name, d.cfg.Node.DataDir, d.cfg.Node.DataDir)
+		err = fmt.Errorf("%w: nothing was changed; if the other nodes have a quorum, %s; if it is alone, restore a backup, or "+
+			"save what precedes the damage with raftkv data salvage (raftkv data check %s shows details)", err, d.howToReplace(), d.cfg.Node.DataDir)
 	}
 	return exit.With(code, err)
 }
