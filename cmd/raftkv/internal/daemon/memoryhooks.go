@@ -15,6 +15,7 @@ type memoryHooks struct {
 	snapshots uint64 // saved when the feed was last detached
 	usage     *keyUsage
 	appliedAt time.Time
+	defrag    defragmenter
 
 	checked   time.Time // the heap, by awaitCollector
 	allocated uint64    // bytes, at the last collection that it forced
@@ -74,9 +75,10 @@ func (h *memoryHooks) ReplyBytes() int64 { return h.d.pool.Free() }
 
 const heapCheckEvery = 5 * time.Millisecond
 
-// pollCollector is awaitCollector for frequent callers.
+// pollCollector defragments the heap if that is due, and calls awaitCollector. It is cheap enough for frequent callers.
 func (h *memoryHooks) pollCollector() {
 	if time.Since(h.checked) >= heapCheckEvery {
+		h.defrag.poll(h.machine, sampleHeap(), heapLimit(uint64(h.d.lastBudget())), time.Now)
 		h.awaitCollector()
 	}
 }

@@ -25,12 +25,13 @@ const (
 	shedEvery     = 100 * time.Millisecond
 )
 
-// liveMemory returns the size of the stacks, and of the heap after the last collection. The closer that is to
+// liveMemory returns the size of the stacks, and of the heap after the last collection with the gaps that nothing reuses.
+// The closer that is to
 // Go's memory limit, the more often the collector runs, so the value is recent when it matters.
 func liveMemory() int64 {
 	s := []metrics.Sample{{Name: gcLiveMetric}, {Name: "/memory/classes/heap/stacks:bytes"}}
 	metrics.Read(s)
-	return int64(s[0].Value.Uint64() + s[1].Value.Uint64())
+	return int64(s[0].Value.Uint64()+s[1].Value.Uint64()) + strandedBytes.Load()
 }
 
 func (p *heapPressure) high() bool {
