@@ -40,6 +40,8 @@ func limitsTable() string {
 		{"connections", "`redis.clients`", fmt.Sprint(c.Clients), "[refused](operations.md#client-limit)"},
 		{"subscriptions, or tracked prefixes, per connection", "", fmt.Sprintf("%d or %d, %s in total", maxSubscriptions, maxPrefixes, size(maxSubscribedBytes)), refused},
 		{"tracked keys per connection", "", fmt.Sprintf("%d, %s in total", maxTracked, size(maxTrackedBytes)), "its whole cache is invalidated"},
+		{"reply of COMMAND DOCS, COMMAND INFO or a transaction's local commands", "", size(maxLocalReply), refused},
+		{"a request in MONITOR; the slow log", "", size(maxMonitorBytes) + "; " + size(maxSlowBytes), "truncated"},
 		{"unanswered commands per connection", "`redis.pipeline`", fmt.Sprint(c.Pipeline), "backpressure"},
 		{"buffered requests and replies per connection", "`redis.output_bytes`", size(c.OutputBytes), "backpressure; disconnect at four times as much"},
 		{"unread messages per subscriber", "`redis.output_bytes`", size(c.OutputBytes), closed},
