@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/raftkv/raftkv/internal/sys"
 	"github.com/raftkv/raftkv/internal/testcert"
@@ -228,4 +229,17 @@ spec:
 		t.Error("a reinstall over the old volumes changed the Secrets")
 	}
 	step("a reinstall keeps the Secrets, and the size of the cluster")
+
+	// Earlier versions of the chart ignored the alias.
+	const cache = `{name: raftkv, version: "*", alias: cache}`
+	earlier := parentChart(t, t.TempDir()+"/app", cache)
+	if err := os.CopyFS(earlier+"/templates", fstest.MapFS{"_earlier.tpl": {Data: []byte(`{{define "raftkv.findApp"}}raftkv{{end}}`)}}); err != nil {
+		t.Fatal(err)
+	}
+	k.run("helm", "install", "app", earlier)
+	for range 2 {
+		k.run("helm", "upgrade", "app", parentChart(t, t.TempDir()+"/app", cache+`, {name: raftkv, version: "*", alias: queue}`))
+		k.await("app-queue app-raftkv", "get", "statefulset", "-l", "app.kubernetes.io/instance=app", "-o", "jsonpath={.items[*].metadata.name}")
+	}
+	step("an installed alias keeps its names and volumes, and a new one gets its own")
 }
