@@ -82,7 +82,7 @@ func serve(ctx context.Context, file string, flags []config.Flag, stderr *os.Fil
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	// Only reads the file and calls control. It ends with ctx; nobody waits for it, because a read can hang.
-	go watchVoters(ctx, file, flags, log, control)
+	go watchConfig(ctx, file, flags, log, control)
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)
@@ -139,7 +139,7 @@ func reload(file string, flags []config.Flag, log *slog.Logger, control *daemon.
 	if err == nil {
 		changed, waiting, err = control.Apply(l.Config)
 	}
-	if err != nil {
+	if control.Reloaded(err); err != nil {
 		log.Error("reload: nothing was changed: "+err.Error(), "file", file)
 		return
 	}

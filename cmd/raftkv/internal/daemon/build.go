@@ -95,6 +95,7 @@ type daemon struct {
 	all       sync.WaitGroup           // what serve started
 	stopping  chan struct{}            // closed by stop
 	backups   *schedule
+	reach     reach
 	scrub     scrubber
 	// reconnected is signalled when a peer connects.
 	reconnected chan struct{}

@@ -26,6 +26,8 @@ type Control struct {
 	node   *daemon       // nil: the start hasn't come so far
 	late   func(*daemon) // what the node takes over then; nil: nothing was changed since the start began
 	events string        // redis.notify_keyspace_events as the node was told last
+
+	fileErr, reloadErr error // see FileChecked and Reloaded
 }
 
 // NewControl returns the control of a node that is about to start. level is that of the log.

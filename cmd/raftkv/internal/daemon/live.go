@@ -33,6 +33,9 @@ func (d *daemon) answer(question []byte) []byte {
 	if b := d.limit.answer(question); b != nil {
 		return b
 	}
+	if b := d.answerActive(question); b != nil {
+		return b
+	}
 	return d.clients.Answer(question)
 }
 

@@ -34,5 +34,5 @@ func (d *daemon) voter() error {
 		}
 		return errors.New("this node is a learner and does not vote; run: raftkv member promote " + s.Name)
 	}
-	return nil
+	return d.reach.check(d, s)
 }

@@ -221,6 +221,7 @@ func (d *daemon) nodeStatus() node.Status {
 	s.Warnings = append(s.Warnings, d.scrub.warnings()...)
 	s.Warnings = append(s.Warnings, d.limit.warnings()...)
 	s.Warnings = append(s.Warnings, d.backups.warnings(time.Now())...)
+	s.Warnings = append(s.Warnings, d.control.warnings()...)
 	d.joiner.addTo(&s)
 	return s
 }

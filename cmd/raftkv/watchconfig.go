@@ -11,9 +11,10 @@ import (
 	"github.com/raftkv/raftkv/config"
 )
 
-// watchVoters applies edits of cluster.voters without a signal while cluster.auto_join is on: nothing sends one
-// when Kubernetes updates a ConfigMap. Other keys wait for a reload. It returns when ctx ends.
-func watchVoters(ctx context.Context, file string, flags []config.Flag, log *slog.Logger, control *daemon.Control) {
+// watchConfig checks each edit of the file, so that the status shows a mistake before the next start fails on it.
+// While cluster.auto_join is on, it applies cluster.voters: nothing sends a signal when Kubernetes updates
+// a ConfigMap. Other keys wait for a reload. It returns when ctx ends.
+func watchConfig(ctx context.Context, file string, flags []config.Flag, log *slog.Logger, control *daemon.Control) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	var seen []byte
@@ -23,9 +24,6 @@ func watchVoters(ctx context.Context, file string, flags []config.Flag, log *slo
 			return
 		case <-tick.C:
 		}
-		if !control.AutoJoins() {
-			continue
-		}
 		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 			continue // being replaced, or a pipe that can be read only once
 		}
@@ -34,12 +32,10 @@ func watchVoters(ctx context.Context, file string, flags []config.Flag, log *slo
 			continue
 		}
 		seen = content
-		changed := false
 		l, err := loadConfig(file, flags)
-		if err == nil {
-			changed, err = control.SetVoters(l.Config)
-		}
-		if err != nil {
+		if control.FileChecked(err); err != nil {
+			log.Warn("the configuration file has changed and is invalid: "+err.Error(), "file", file)
+		} else if changed, err := control.SetVoters(l.Config); err != nil {
 			log.Warn("the configuration file has changed, but cluster.voters stays as it was: "+err.Error(), "file", file)
 		} else if changed {
 			log.Info("applied the new cluster.voters", "file", file, "voters", len(l.Cluster.Voters))
