@@ -26,11 +26,12 @@ func (s *state) used() int64 {
 
 // importBound returns the most that a value of RESTORE or RAFT XSTATE adds under a key.
 func importBound(key []byte, v *rdb.Value) int64 {
-	const entryHeader = 24
-	n := store.RecordFootprint(&rdb.Record{Key: key, ExpireAt: 1, Value: *v})
+	const entryHeader, roots = 24, 3 << 10
 	if v.Kind == rdb.String {
-		return n
+		return store.RecordFootprint(&rdb.Record{Key: key, ExpireAt: 1, Value: *v})
 	}
+	// Even a small collection may become a tree, and a continued record is estimated as one.
+	n := roots + int64(len(key)) + store.RecordFootprint(&rdb.Record{Value: *v, Continued: true})
 	// That is an estimate, without these.
 	more := int64(collection.FieldOverhead*len(v.Elements) + entryHeader*len(v.Entries))
 	for i := range v.Entries {

@@ -250,15 +250,16 @@ func (m *Machine) wait(c *Command, _ *item, dst []byte) []byte {
 	if s.waits == nil {
 		s.waits = newWaits()
 	}
-	if old, twice := s.waits.all.Get(w.id); twice {
+	old, twice := s.waits.all.Get(w.id)
+	if (!twice || w.cost() > old.cost()) && !s.admitsWait(w, len(inner.awaited())) {
+		m.outOfMemory++
+		return appendError(dst[:from], OutOfMemory)
+	}
+	if twice {
 		s.waits.remove(old)
 	}
 	if s.waits.len() >= maxWaits || s.waits.bytes+w.cost() > maxWaitBytes {
 		return appendErrorf(dst[:from], "ERR %d clients wait already", s.waits.len())
-	}
-	if !s.admitsWait(w, len(inner.awaited())) {
-		m.outOfMemory++
-		return appendError(dst[:from], OutOfMemory)
 	}
 	s.waits.add(w)
 	return appendOK(dst[:from])
