@@ -54,7 +54,7 @@ func serverCommands(s *Server) []row {
 			{Spec: command.Spec{Name: "set", Arity: -4,
 				Flags: command.Local | command.Admin | command.Loading | command.NoScript, Since: "2.0.0", Cost: "O(n)",
 				Syntax:  "parameter value [parameter value ...]",
-				Summary: "Change maxmemory and maxmemory-policy for the cluster, permanently. Until restart: notify-keyspace-events on all nodes; loglevel, slowlog-log-slower-than, slowlog-max-len and timeout on this one"},
+				Summary: "Change maxmemory and maxmemory-policy for the cluster, permanently. Until all nodes have stopped: notify-keyspace-events. Until this node restarts: its loglevel, slowlog-log-slower-than, slowlog-max-len and timeout"},
 				local: configSet},
 		}},
 		{Spec: command.Spec{Name: "info", Arity: -1, Flags: command.Local | command.Loading, ACL: command.CatDangerous,
