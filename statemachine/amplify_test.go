@@ -104,6 +104,9 @@ func (g *commandSource) amplify(o *operation, key string) Command {
 	for g.chance(2) {
 		c.Flags ^= g.flag(o)
 	}
+	if o.op == OpZCombine && c.Flags&FlagDiff != 0 {
+		c.Flags &^= FlagInter // no command has both
+	}
 	for len(c.Args) > 0 && g.chance(2) {
 		c.Args[g.IntN(len(c.Args))] = []byte(oneOf(g.Rand, key, key, "names", "names", "*", "*", "a", "+", strings.Repeat("n", 20_000)))
 	}
