@@ -54,23 +54,26 @@ func (ex *executor) allowPending(c *Command, reads []groupRead) pendingAllowance
 	return p
 }
 
-// evictForPending evicts for the entries that a read may deliver, but for at most 1/16 of the capacity.
+// evictForPending evicts for the entries that a read may deliver, but for at most 1/16 of the limit.
 func (ex *executor) evictForPending(c *Command, reads []groupRead, reserve int64) {
 	s, need := ex.st, int64(0)
+	most := s.memory.Limit() / 16
 	for _, r := range reads {
 		x := r.it.Stream()
 		g, _ := x.Group(c.Args[0])
 		need += joinBytes(x, &g, c.Args[1])
 		if r.fresh && c.Flags&FlagNoAck == 0 && g.Last.Less(x.Last) {
-			entries := int64(x.Length)
-			if c.Num > 0 {
-				entries = min(entries, c.Num)
-			}
-			need += entries * pendingBytes
+			entries := int64(0)
+			x.Ascend(g.Last, func(e stream.Entry) bool {
+				if e.ID != g.Last {
+					entries, need = entries+1, need+pendingBytes
+				}
+				return need < most && (c.Num <= 0 || entries < c.Num)
+			})
 		}
 	}
 	if need > 0 {
-		ex.evictFor(min(need, s.memory.Capacity/16)+max(s.used()+reserve-s.memory.hardLimit(), 0), c)
+		ex.evictFor(min(need, most)+max(s.used()+reserve-s.memory.hardLimit(), 0), c)
 	}
 }
 

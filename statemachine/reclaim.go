@@ -272,7 +272,9 @@ func (m *Machine) sureToFit(c *Command, p *evictionPlan) bool {
 
 func (m *Machine) reclaim(c *Command, _ *item, dst []byte) []byte {
 	before, p := m.evicted, m.st.planEviction(max(c.Num, 0), c)
-	p.limitToShare(m.st, int64(min(c.Seq, uint64(MaxMemoryBytes)/evictionShare)))
+	if c.Seq != 0 {
+		p.limitToShare(m.st, int64(min(c.Seq, uint64(MaxMemoryBytes)/evictionShare)))
+	}
 	m.carryOut(&p)
 	return appendInt(dst, int64(m.evicted-before))
 }
@@ -311,7 +313,9 @@ func (v *View) awaitsEviction(c *Command, request []byte) (again bool) {
 	}
 	v.giveBack()
 	p, past := s.planEviction(need, c), v.base.putOff[id]
-	p.limitToShare(s, past.start)
+	if c.Op != OpEval || c.Flags&FlagCommand == 0 { // a single command, such as GEOSEARCHSTORE, needs no more in its next run
+		p.limitToShare(s, past.start)
+	}
 	if !p.admits(s, need) || len(p.names) > MaxArgs || p.start != 0 && past.rounds == maxScriptRounds {
 		return false
 	}

@@ -161,11 +161,15 @@ func TestScriptRunsAgainAfterEviction(t *testing.T) {
 }
 
 // runEvicting runs commands as a script, with the evictions that it asks for, and returns the last reply or its error.
-func (r *rig) runEvicting(commands ...Command) (reply string) {
+func (r *rig) runEvicting(commands ...Command) string {
+	return r.runEvictingAs(evalOf("any", "key0", "day"), commands...)
+}
+
+func (r *rig) runEvictingAs(request Command, commands ...Command) (reply string) {
 	for range 20 {
 		v := r.inPlaceView()
 		v.AllowEviction()
-		entry, result := v.Run(AppendCommand(nil, evalOf("any", "key0", "day")), func(*Command) []byte {
+		entry, result := v.Run(AppendCommand(nil, request), func(*Command) []byte {
 			for _, c := range commands {
 				reply = show(r.t, v.Do(&c, nil))
 			}
@@ -243,5 +247,27 @@ func TestEveryGrowingWriteMeetsTheHardLimit(t *testing.T) {
 				t.Errorf("%s, %v: %d were refused: %+v", name, policy, refused, m)
 			}
 		}
+	}
+}
+
+// GEOSEARCHSTORE runs on the leader like a script, but evicts for itself as other single commands do.
+func TestCommandThatRunsLikeAScriptMayEvictMoreThanAnEighth(t *testing.T) {
+	r, request := fullCache(t, AllKeysLRU), evalOf("any", "key0")
+	request.Flags |= FlagCommand
+	if got := r.runEvictingAs(request, cmd(OpSetRange, "new", "v").with(400_000)); got != "400001" {
+		t.Errorf("got %.60s", got)
+	}
+}
+
+func TestXReadGroupEvictsOnlyForUnreadEntries(t *testing.T) {
+	r := fullCache(t, AllKeysLRU)
+	for i := range 3000 {
+		r.do(cmd(OpXAdd, "stream", fmt.Sprint(i+1, "-0"), "", "f", "v"))
+	}
+	r.do(cmd(OpXGroupCreate, "stream", "g", "2999-0").with(-1))
+	keys := r.m.Stats().Keys
+	r.expectPrefix(cmd(OpXReadGroup, "g", "c", "stream", ">"), `["stream" [["3000-0"`)
+	if left := r.m.Stats().Keys; left < keys-2 {
+		t.Errorf("%d of %d keys are left", left, keys)
 	}
 }

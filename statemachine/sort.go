@@ -255,19 +255,38 @@ func elements(it *item, back bool) (n int, each func(from, to int, f func(name [
 	return 0, nil, errWrongType
 }
 
+// longWeight identifies a long string, which is parsed once however many elements are sorted by it.
+type longWeight struct {
+	paged *collection.LongString
+	first *byte
+	size  int
+}
+
 // arrange sorts elements. It returns false if something to sort by is no number.
 func (ex *executor) arrange(all []sorted, how Flags, by []byte) bool {
 	numbers := true
 	var name, buffer []byte
+	weights := make(map[longWeight]collection.Score)
 	for i := range all {
 		x := &all[i]
 		if x.by.flat = x.name; how&FlagBy != 0 {
 			x.by = ex.lookup(by, x.name, &name)
 		}
 		if !x.by.missing() && how&FlagAlpha == 0 && numbers {
+			long := longWeight{paged: x.by.paged}
+			if len(x.by.flat) > collection.ShortString {
+				long.first, long.size = &x.by.flat[0], len(x.by.flat)
+			}
+			var known bool
+			if x.weight, known = weights[long]; known {
+				continue
+			}
 			text := x.by.bytes(buffer)
 			if x.weight, numbers = parseWeight(text); x.by.paged != nil {
 				buffer = text
+			}
+			if long != (longWeight{}) {
+				weights[long] = x.weight
 			}
 		}
 	}
