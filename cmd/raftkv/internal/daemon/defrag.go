@@ -35,6 +35,8 @@ const (
 // strandedBytes is the latest result of gapMeter.stranded, for any goroutine. A process has one heap.
 var strandedBytes atomic.Int64
 
+const gcGapsMetric = "/memory/classes/heap/unused:bytes"
+
 // heapSample describes the heap, in bytes.
 type heapSample struct {
 	live    int64 // at the last collection
@@ -44,7 +46,7 @@ type heapSample struct {
 }
 
 func sampleHeap() heapSample {
-	s := []metrics.Sample{{Name: gcLiveMetric}, {Name: gcObjectsMetric}, {Name: "/memory/classes/heap/unused:bytes"}, {Name: gcCyclesMetric}}
+	s := []metrics.Sample{{Name: gcLiveMetric}, {Name: gcObjectsMetric}, {Name: gcGapsMetric}, {Name: gcCyclesMetric}}
 	metrics.Read(s)
 	return heapSample{int64(s[0].Value.Uint64()), int64(s[1].Value.Uint64()), int64(s[2].Value.Uint64()), s[3].Value.Uint64()}
 }

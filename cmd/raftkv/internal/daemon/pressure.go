@@ -29,9 +29,9 @@ const (
 // The closer that is to
 // Go's memory limit, the more often the collector runs, so the value is recent when it matters.
 func liveMemory() int64 {
-	s := []metrics.Sample{{Name: gcLiveMetric}, {Name: "/memory/classes/heap/stacks:bytes"}}
+	s := []metrics.Sample{{Name: gcLiveMetric}, {Name: "/memory/classes/heap/stacks:bytes"}, {Name: gcGapsMetric}}
 	metrics.Read(s)
-	return int64(s[0].Value.Uint64()+s[1].Value.Uint64()) + strandedBytes.Load()
+	return int64(s[0].Value.Uint64()+s[1].Value.Uint64()) + min(strandedBytes.Load(), int64(s[2].Value.Uint64())) // only writes renew strandedBytes
 }
 
 func (p *heapPressure) high() bool {
