@@ -127,7 +127,7 @@ func (c *conn) flags(m modes) string {
 		set    bool
 	}{
 		{'O', c.shared.monitor.Load()}, {'P', c.shared.subscriber()}, {'x', m.multi}, {'b', c.waiting.now.Load()},
-		{'t', m.tracking}, {'R', m.redirect != nil && m.redirect.ctx.Err() != nil}, {'B', m.bcast},
+		{'t', m.tracking}, {'R', m.redirect != nil && m.redirect.gone()}, {'B', m.bcast},
 		{'U', unix}, {'r', c.shared.stale.Load()}, {'e', m.noEvict}, {'T', m.noTouch},
 	} {
 		if f.set {

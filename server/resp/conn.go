@@ -97,6 +97,7 @@ type conn struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	stopping atomic.Bool
+	left     atomic.Bool // its last request was read, so it gets no more messages
 
 	drainUntil atomic.Pointer[time.Time] // set by Shutdown: when reading ends at the latest
 	formatted  atomic.Uint64             // replies that the writer has begun to put into its buffer
@@ -180,6 +181,7 @@ func (c *conn) serve() {
 	if graceful && c.draining() && c.subscribed() > 0 {
 		c.flushMessages()
 	}
+	c.left.Store(true)
 	c.unsubscribeAll()
 	c.unmonitor()
 	c.untrack()

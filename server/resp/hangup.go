@@ -20,7 +20,9 @@ func (c *conn) hangsUp(s *slot) bool {
 		return true
 	}
 	// By default, close only if the client may safely send its whole pipeline again.
-	return refused && c.srv.isStopped() && c.ring.retryIsSafe()
+	// ioredis subscribes again after a reconnect, but takes an error reply to that as fatal.
+	cutOff := bytes.HasPrefix(s.local, []byte("-"+errCutOff))
+	return refused && (cutOff || c.srv.isStopped()) && c.ring.retryIsSafe()
 }
 
 // turnAway ends a blocked or paused command that did nothing, and lets no later one run. It closes the connection

@@ -76,7 +76,7 @@ func (r *ring) overtakes(p push, q *trackedRequest) bool {
 func (h *hub) sendInvalidation(t *tracker, v *invalidation, d *doubt) {
 	c := t.conn
 	switch to := cmp.Or(t.redirect, c); {
-	case to.ctx.Err() != nil:
+	case to.gone():
 		if to != c && c.shared.proto.Load() == 3 {
 			w := wire.Writer{Proto: 3}
 			w.Push(2)
@@ -101,6 +101,9 @@ func (h *hub) sendInvalidation(t *tracker, v *invalidation, d *doubt) {
 		c.enqueue(p)
 	}
 }
+
+// gone reports whether a connection has ended, or only lingers after QUIT.
+func (c *conn) gone() bool { return c.left.Load() || c.ctx.Err() != nil }
 
 // due returns the slot after all replies that are due.
 func (r *ring) due() uint64 {

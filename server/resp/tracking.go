@@ -177,7 +177,7 @@ func trackingInfo(c *conn, _ [][]byte) {
 		is   bool
 		name string
 	}{{t.bcast, "bcast"}, {t.optIn, "optin"}, {t.optOut, "optout"}, {t.caching == 1, "caching-yes"}, {t.caching == -1, "caching-no"}, {t.noLoop, "noloop"},
-		{t.redirect != nil && t.redirect.ctx.Err() != nil, "broken_redirect"}} {
+		{t.redirect != nil && t.redirect.gone(), "broken_redirect"}} {
 		if f.is {
 			flags = append(flags, f.name)
 		}

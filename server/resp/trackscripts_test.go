@@ -2,6 +2,7 @@ package resp_test
 
 import (
 	"fmt"
+	"io"
 	"testing"
 
 	"github.com/raftkv/raftkv/server/resp"
@@ -125,4 +126,14 @@ func TestInvalidationsAreRedirected(t *testing.T) {
 	k.expect("3", "get k")
 	other.expect("+OK", "set k 4")
 	heard(k, ">[invalidate [k]]")
+
+	// A target that has sent QUIT lingers until its client closes the socket.
+	id = other.say("client id")[1:]
+	k.expect("+OK", "client tracking on redirect "+id)
+	k.expect("4", "get k")
+	other.expect("+OK", "quit")
+	if rest, err := other.r.ReadString(0); rest != "" || err != io.EOF {
+		t.Fatalf("after QUIT: %q, %v", rest, err)
+	}
+	k.expect("[flags [+on +broken_redirect] redirect :"+id+" prefixes []]", "client trackinginfo")
 }

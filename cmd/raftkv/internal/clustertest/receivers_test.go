@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -101,8 +102,9 @@ func TestCutOffNodeDisconnectsCachesAndSubscribers(t *testing.T) {
 			nc := n.dial()
 			nc.SetReadDeadline(time.Now().Add(waitLimit))
 			io.WriteString(nc, request+"\r\n")
-			if got, _ := io.ReadAll(nc); !strings.Contains(string(got), "-CLUSTERDOWN ") {
-				t.Errorf("%q got %q", request, got)
+			got, err := io.ReadAll(nc)
+			if err != nil || slices.ContainsFunc([]string{"-CLUSTERDOWN", "+OK", "subscribe"}, func(s string) bool { return strings.Contains(string(got), s) }) {
+				t.Errorf("%q got %q, %v; want the connection closed in place of a reply", request, got, err)
 			}
 		}
 		c.heal()
