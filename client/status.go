@@ -90,6 +90,12 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 	if j := slices.IndexFunc(rows, func(r NodeStatus) bool { return r.Error == "" && r.Role != roleRefusing }); j >= 0 {
 		i = j
 	}
+	// A single node at the address of another cluster's member is the stranger.
+	if j := slices.IndexFunc(rows, func(r NodeStatus) bool {
+		return r.Error == "" && slices.ContainsFunc(r.Members, func(m Member) bool { return m.Client == rows[i].Endpoint && m.ID != rows[i].ID })
+	}); j >= 0 && len(rows[i].Members) == 1 {
+		i = j
+	}
 	cluster := rows[i].Cluster
 	best := rows[i]
 	for _, r := range rows {

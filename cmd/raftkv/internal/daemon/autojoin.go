@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -135,6 +136,9 @@ func (j *joiner) survey(ctx context.Context, c config.Cluster) (roster node.Rost
 // Errors have a stable text, because each change is logged.
 func (j *joiner) candidate(ctx context.Context, v config.Voter) (raft.Member, error) {
 	info, err := identity.Ask(ctx, j.d.transport.Exchange, j.d.id, v.Peer)
+	if _, waits := errors.AsType[*identity.NoDiskError](err); waits { // the status names it as waiting
+		return raft.Member{}, nil
+	}
 	if err != nil {
 		j.d.log.Debug("automatic join: no answer", "member", v.Name, "error", err)
 		return raft.Member{}, fmt.Errorf("the leader cannot reach it at %s, its address in the leader's cluster.voters", v.Peer)

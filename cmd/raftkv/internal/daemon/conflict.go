@@ -157,7 +157,7 @@ func (d *daemon) refusesClients() error {
 	}
 	name := d.cfg.Node.Name
 	return fmt.Errorf("%s refuses clients: it is the only voter of %s, but cluster.voters leads to %v, which expects its own member %s at this address. "+
-		"To join that cluster, stop %s, move the contents of %s aside and start it; to serve this one, list only %s in cluster.voters",
+		"To join that cluster, stop %s, move the contents of %s aside, remove its node.guard_file and start it; to serve this one, list only %s in cluster.voters",
 		name, d.describeOwn(), r.Other, name, name, d.cfg.Node.DataDir, name)
 }
 
@@ -167,6 +167,9 @@ func (d *daemon) conflictWarning(f foreignCluster) string {
 }
 
 func (d *daemon) describeOwn() string {
+	if !d.node.Status().Ready { // before the log is replayed, the numbers would make this cluster look empty
+		return identity.Describe(d.id.Cluster(), nil)
+	}
 	own := d.contents()
 	return identity.Describe(d.id.Cluster(), &own)
 }
