@@ -8,9 +8,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/selftest"
@@ -111,7 +111,7 @@ func TestDirectoryThatCrashesTheReleaseOpens(t *testing.T) {
 	}
 }
 
-// d69405c delivers a whole stream without a charge, and is killed for memory then and at each start. That entry must
+// d69405c serves blocked readers of a stream without a charge, and is killed for memory then and at each start. That entry must
 // replay with its old result, so the cure is more memory, as docs/memory.md says.
 func TestDirectoryThatExhaustsTheReleaseOpensWithMoreMemory(t *testing.T) {
 	testenv.FullOnly(t)
@@ -120,27 +120,42 @@ func TestDirectoryThatExhaustsTheReleaseOpensWithMoreMemory(t *testing.T) {
 	c := start(t, selftest.Options{Voters: 1, Bin: testenv.Release(t, "d69405c"), YAML: patient, Wrap: wrap})
 	settle(t, c)
 	n := c.Nodes[0]
-	const entries = 1_000_000
-	for range entries / 10_000 {
-		do(t, n, "EVAL", "for i = 1, 10000 do redis.call('XADD', 'events', '*', 'f', '') end", "0")
+	const entries, groups = 10_000, 200
+	for g := range groups {
+		do(t, n, "XGROUP", "CREATE", "events", fmt.Sprint(g), "$", "MKSTREAM")
+		if err := connTo(t, n).conn.Send("XREADGROUP", "GROUP", fmt.Sprint(g), "w", "BLOCK", "0", "STREAMS", "events", ">"); err != nil {
+			t.Fatal(err)
+		}
 	}
-	do(t, n, "XGROUP", "CREATE", "events", "workers", "0")
-	if _, _, err := connTo(t, n).Do(time.Minute, "XREADGROUP", "GROUP", "workers", "w", "STREAMS", "events", ">"); err == nil {
-		t.Fatal("the release delivered the stream")
+	until(t, "the readers to block", func() (bool, error) {
+		return strings.Contains(do(t, n, "INFO", "clients"), fmt.Sprint("blocked_clients:", groups)), nil
+	})
+	do(t, n, "SET", "after", "the readers")
+	writer := connTo(t, n).conn
+	for _, command := range slices.Concat([]string{"MULTI"}, slices.Repeat([]string{"XADD events * f v"}, entries), []string{"EXEC"}) {
+		if err := writer.Send(strings.Fields(command)...); err != nil {
+			t.Fatal(err)
+		}
 	}
-	const killed = -1
-	if err := n.Ends(deadline(t), killed); err != nil {
-		t.Fatal(err)
-	}
-	ends(t, n, killed, "")
+	// At the limit, the kernel may evict the program's pages for minutes before it kills the process.
+	until(t, "the release to exhaust its memory", func() (bool, error) {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Pid()))
+		_, rest, runs := strings.Cut(string(status), "RssAnon:")
+		kib := 0
+		_, err := fmt.Sscan(rest, &kib)
+		return !runs || kib > 116<<10, err
+	})
+	n.Kill()
 
 	resize(2 << 30)
 	c.Bin = binary
 	startAll(t, c)
-	if got := do(t, n, "EVAL", "return redis.call('XPENDING', 'events', 'workers')[1]", "0"); got != fmt.Sprint(entries) {
+	if got := do(t, n, "EVAL", "return redis.call('XPENDING', 'events', ARGV[1])[1]", "0", fmt.Sprint(groups-1)); got != fmt.Sprint(entries) {
 		t.Errorf("%s entries are pending, want %d", got, entries)
 	}
-	do(t, n, "XGROUP", "DESTROY", "events", "workers")
+	for g := range groups {
+		do(t, n, "XGROUP", "DESTROY", "events", fmt.Sprint(g))
+	}
 	do(t, n, "RAFT", "SNAPSHOT")
 	n.Kill()
 	resize(128 << 20)
