@@ -28,6 +28,10 @@ import (
 var binary string
 
 func TestMain(m *testing.M) {
+	if flag.Parse(); testing.Short() {
+		fmt.Println("skipped: all of these tests start processes")
+		return
+	}
 	dir, err := os.MkdirTemp("", "raftkv-e2e-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/raft"
 )
 
@@ -254,6 +255,7 @@ func TestFollowerThatDiesDuringAFetchStopsNoWrites(t *testing.T) {
 }
 
 func TestOnlyALearnerThatIsToVoteThrottlesWrites(t *testing.T) {
+	testenv.NotShort(t)
 	t.Run("standby", func(t *testing.T) { writeDuringFetch(t, fetcher{learner: true}) })
 	t.Run("listed as a voter", func(t *testing.T) { writeDuringFetch(t, fetcher{learner: true, listed: true, throttles: true}) })
 }

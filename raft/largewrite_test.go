@@ -4,10 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/raft/rafttest"
 )
 
 func TestLeaderAllowsItsDiskTimeForALargeEntry(t *testing.T) {
+	testenv.NotShort(t)
 	var s rafttest.Script
 	s.Play("cluster 3 leader=1")
 	s.Play("hold 1")

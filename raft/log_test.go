@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 // logPair is one of each.
@@ -29,6 +31,7 @@ func (p *plainLog) last() EntryID {
 // TestLogInBlocks does the same at random to logs and to plain slices, whose lengths reach over
 // several blocks, and compares. What happens to a log must not show in its clones, nor in what it handed out.
 func TestLogInBlocks(t *testing.T) {
+	testenv.NotShort(t)
 	type kept struct {
 		what      string
 		is, being []Entry

@@ -12,11 +12,13 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/raft"
 )
 
 // Each large value reaches the disk once: a Write brings its pages and a handful more, whatever stands before it.
 func TestLargeValuesAreWrittenOnce(t *testing.T) {
+	testenv.NotShort(t)
 	const size = 16 << 10
 	dir := filepath.Join(t.TempDir(), "log")
 	b, _ := open(t, dir, Options{SegmentBytes: 4 << 20})

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/raftlog"
 	"github.com/raftkv/raftkv/raftlog/raftlogtest"
@@ -114,6 +115,7 @@ type ending struct {
 // number of lines after which kill is called; negative means never.
 func runChild(t testing.TB, seed uint64, writes int, dir string, prog []string, killAfter int, kill func(*os.Process)) ending {
 	t.Helper()
+	testenv.NotShort(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -116,6 +116,7 @@ func flip(t testing.TB, path string, at int64, mask byte) {
 
 // Each byte of each value is covered, and the error says which entry it is (DE-13).
 func TestEachFlippedByteOfAValueIsFound(t *testing.T) {
+	testenv.NotShort(t)
 	for _, f := range []format{plain, apart} {
 		t.Run(fmt.Sprint("format=", f), func(t *testing.T) { flipValues(t, f) })
 	}
@@ -192,6 +193,7 @@ func TestHiddenStateIsFound(t *testing.T) {
 // A flipped byte anywhere in the file is found, or was without meaning: the log
 // is then as it was. Nothing panics, nothing is made up.
 func TestAnyFlippedByteIsFoundOrHarmless(t *testing.T) {
+	testenv.NotShort(t)
 	t.Parallel()
 	for _, f := range []format{plain, apart} {
 		t.Run(fmt.Sprint("format=", f), func(t *testing.T) { flipAny(t, f) })

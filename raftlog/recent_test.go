@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/internal/smallfile"
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/raft"
 )
 
 // A small Write changes two pages, the root's leaf and a meta page. Some move the newest chunks into the log's tree.
 func TestSmallWritesTakeTwoPages(t *testing.T) {
+	testenv.NotShort(t)
 	dir := filepath.Join(t.TempDir(), "log")
 	b, _ := open(t, dir, Options{SegmentBytes: 1 << 20})
 	b.WriteOnce()

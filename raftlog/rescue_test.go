@@ -91,6 +91,7 @@ func forEachLayout(t *testing.T, test func(t *testing.T, dir string, all []raft.
 }
 
 func TestBadBlockThatTheSnapshotCoversLosesNothing(t *testing.T) {
+	testenv.NotShort(t)
 	forEachLayout(t, func(t *testing.T, dir string, all []raft.Entry, activeFrom raft.Index) {
 		for _, covered := range []raft.Index{activeFrom - 41, activeFrom + 39} {
 			o, rescued := small, map[uint64]int{}
@@ -158,6 +159,7 @@ func TestMissingSegmentsAndTheSnapshot(t *testing.T) {
 }
 
 func TestSalvageReturnsWhatPrecedesABadBlock(t *testing.T) {
+	testenv.NotShort(t)
 	forEachLayout(t, func(t *testing.T, dir string, all []raft.Entry, _ raft.Index) {
 		const covered = 20
 		eachBadBlock(t, dir, func(dir string, number uint64, page int, held []raft.Index) {

@@ -3,6 +3,7 @@ package raftlog_test
 import (
 	"testing"
 
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/raftlog"
 	"github.com/raftkv/raftkv/raftlog/raftlogtest"
 )
@@ -38,6 +39,7 @@ func (d *memDisk) Open(testing.TB) raftlog.Store {
 }
 
 func TestStores(t *testing.T) {
+	testenv.NotShort(t)
 	t.Run("bolt", func(t *testing.T) {
 		raftlogtest.Run(t, func(t testing.TB) raftlogtest.Disk {
 			return &boltDisk{dir: t.TempDir() + "/log", opts: raftlog.Options{SegmentBytes: 1 << 20}}

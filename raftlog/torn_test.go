@@ -30,6 +30,7 @@ var (
 // entries are cut off and overwritten. Now and then a bit of what was confirmed flips: then the log
 // is as it was, or refused, or fenced.
 func TestTornTransactions(t *testing.T) {
+	testenv.NotShort(t)
 	t.Parallel()
 	master := *tornSeed
 	if master == 0 {
@@ -49,6 +50,7 @@ func TestTornTransactions(t *testing.T) {
 // A power cut leaves all pages of an attempt but the meta page, so the next start does not see it. The power goes again in
 // the next attempt, and leaves its meta page only: the first attempt must not come back by it.
 func TestAttemptBeforeAStartDoesNotComeBack(t *testing.T) {
+	testenv.NotShort(t)
 	t.Parallel()
 	s := &tornWalk{}
 	s.how = func() tearing { return []tearing{allButMeta, onlyMeta, noSector}[s.cuts%3] }
@@ -57,6 +59,7 @@ func TestAttemptBeforeAStartDoesNotComeBack(t *testing.T) {
 
 // A page of the last transaction was not written and shows the entries that stood there before, under the same numbers.
 func TestOlderPageIsNotTakenForANewOne(t *testing.T) {
+	testenv.NotShort(t)
 	t.Parallel()
 	s := &tornWalk{how: func() tearing { return allButOnePage }}
 	s.walks(t, testenv.Rand(t).Uint64(), *cuts*2/3)

@@ -1,9 +1,14 @@
 package sim
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/raftkv/raftkv/internal/testenv"
+)
 
 // Every run ends with five voters; world.demandProgress sees to that.
 func TestNodesJoinAutomatically(t *testing.T) {
+	testenv.NotShort(t)
 	faults := []string{autoJoinFault, "kill", "kill-leader", "kill-installing", "cut-leader", "cut-one-way", "split", "pause-leader", "lost-message", "late-message"}
 	sum, failures := RunMany(*fromFlag, max(*seedsFlag, 12), 2, Options{Faults: faults}, nil)
 	for _, f := range failures {
@@ -22,6 +27,7 @@ func TestNodesJoinAutomatically(t *testing.T) {
 }
 
 func TestJoiningIsInvisible(t *testing.T) {
+	testenv.NotShort(t)
 	sum, failures := RunMany(*fromFlag, max(*seedsFlag, 4), 2, Options{Faults: []string{autoJoinFault, failoverFault}}, nil)
 	for _, f := range failures {
 		t.Error(f)

@@ -25,6 +25,7 @@ const enough = 200
 
 // No seed may break a rule, and every one must come back to life.
 func TestReplicas(t *testing.T) {
+	testenv.NotShort(t)
 	seeds := uint64(72)
 	if testenv.Full() {
 		seeds = enough
@@ -108,6 +109,7 @@ func play(t *testing.T, from, seeds uint64) Counts {
 }
 
 func TestFailoverIsInvisible(t *testing.T) {
+	testenv.NotShort(t)
 	sum, failures := RunMany(*fromFlag, max(*seedsFlag, 16), 2, Options{Faults: []string{failoverFault}}, nil)
 	for _, f := range failures {
 		t.Error(f)
@@ -157,6 +159,7 @@ func TestNothingIsCutOffOnceHealed(t *testing.T) {
 // A wrong state that FLUSHALL made right again leaves a wrong snapshot and wrong changes in
 // the feed. The rules must not blame the code for those.
 func TestWrongSnapshotsAndChangesOutliveAWrongState(t *testing.T) {
+	testenv.NotShort(t)
 	for seed := uint64(1); seed <= 200; seed++ {
 		w := newWorld(Options{Seed: seed, Faults: []string{"rotting-state", "kill", "take-snapshot"}})
 		w.plan.flush, w.plan.snapshotEvery = 50, 20

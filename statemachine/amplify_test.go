@@ -212,6 +212,7 @@ func amplifyRows(t *testing.T, g *commandSource, level int64, h heavyKey, rounds
 
 // No read or write takes more memory than its row and the limits say, on a key that is most of a nearly full node.
 func TestAmplifiedCommandsStayWithinTheirCharge(t *testing.T) {
+	testenv.NotShort(t)
 	shrinkThresholds(t)
 	rounds := 12
 	if testenv.Full() {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
@@ -165,6 +166,7 @@ func drawAroundRemovals(rnd *rand.Rand, n int) Command {
 
 // Scripts and transactions without memory for copies give the replies and effects of those that have it, or have no effect.
 func TestRemovalsWithoutMemoryAgainstThoseWithIt(t *testing.T) {
+	testenv.NotShort(t)
 	deferred, inPlace, refused := 0, 0, 0
 	for _, rule := range []*deferral{undoLRem.deferral, undoXDel.deferral, undoXAck.deferral} {
 		count := rule.count

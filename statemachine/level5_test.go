@@ -8,11 +8,14 @@ import (
 	"sort"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 // A log of a released level must replay with the results that it had, refusals included: the memory
 // estimates decide which writes happen. A line that changes in a golden file needs a new level.
 func TestResultsOfLevel5(t *testing.T) {
+	testenv.NotShort(t)
 	g := &recorder{t: t, level: 5, commands: level5Examples(), seen: make(map[Op]bool)}
 	g.recordCommon()
 	g.compare()

@@ -8,11 +8,13 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/statemachine/internal/store"
 )
 
 // A node that restored a snapshot holds flat strings where others hold pages. Nothing may show that.
 func TestPagedStringsEqualFlatOnes(t *testing.T) {
+	testenv.NotShort(t)
 	rapid.Check(t, func(t *rapid.T) {
 		g := newGenerator(t)
 		m, flat := newLevelled(), newLevelled()

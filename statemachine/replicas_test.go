@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/raft"
 )
 
@@ -79,6 +80,7 @@ func visibleData(m *Machine) []byte {
 // A leader serves reads, runs scripts and writes snapshots while it applies the log. A replica that
 // restores such a snapshot and replays the rest gets the same results, hashes and memory accounting.
 func TestRestoredReplicaMatchesTheLeader(t *testing.T) {
+	testenv.NotShort(t)
 	type outcome struct {
 		result string
 		hash   [16]byte

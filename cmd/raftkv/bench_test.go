@@ -9,6 +9,8 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 // sayAlways is a server that answers each line of a value of a SET alike.
@@ -43,6 +45,7 @@ func sayAlways(t *testing.T, reply string) (endpoint string) {
 
 // The forms of output say the same, and errors are an exit code.
 func TestBenchOutput(t *testing.T) {
+	testenv.NotShort(t)
 	good := sayAlways(t, "+OK\r\n")
 	bench := func(args ...string) (exitCode, string, string) {
 		var out, errOut bytes.Buffer

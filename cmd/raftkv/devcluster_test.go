@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/config"
+	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 // fakeNode is a node whose role is what a file says:
@@ -124,6 +125,7 @@ func loopbackAddr() string {
 
 func newCluster(t *testing.T, nodes int) *cluster {
 	t.Helper()
+	testenv.NotShort(t)
 	c := &cluster{screen: newScreen(), signals: make(chan os.Signal, 2), ended: make(chan error, 1)}
 	c.dev = &dev{
 		layout: devLayout{dir: filepath.Join(t.TempDir(), "dev"), count: nodes, host: loopbackAddr(), basePort: 5000,

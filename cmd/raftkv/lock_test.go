@@ -77,6 +77,7 @@ func TestLockRunsItsCommand(t *testing.T) {
 }
 
 func TestLockWaitsOrFails(t *testing.T) {
+	testenv.NotShort(t)
 	addr, _ := resptest.Start(t, resptest.NewMemory(), resp.Config{})
 	first := hold(t, addr, `trap 'echo reloaded' USR1; trap 'exit 9' TERM; `+background+`wait; wait`, "--ttl", "1h")
 	first.line()
@@ -96,6 +97,7 @@ func TestLockWaitsOrFails(t *testing.T) {
 }
 
 func TestLockKillsAllProcessesOfItsCommand(t *testing.T) {
+	testenv.NotShort(t)
 	for name, fault := range map[string]func(*holder, *resp.Server, string) exitCode{
 		"the cluster is gone": func(_ *holder, s *resp.Server, _ string) exitCode { s.Shutdown(t.Context()); return exitTaken },
 		"the key is deleted":  func(_ *holder, _ *resp.Server, addr string) exitCode { with("", addr, "del", "job"); return exitTaken },

@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/raftkv/internal/daemon"
 	"github.com/raftkv/raftkv/config"
 	"github.com/raftkv/raftkv/internal/exit"
+	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 // The test binary is also every program that the tests start:
@@ -66,6 +67,7 @@ func raftkv(args ...string) (code exitCode, out, errOut string) {
 // process is the test binary as another program.
 func process(t *testing.T, as string, args ...string) *exec.Cmd {
 	t.Helper()
+	testenv.NotShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), deadline)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, os.Args[0], args...)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 const module = "github.com/raftkv/raftkv/"
@@ -24,6 +26,7 @@ type pkg struct {
 // packages asks the go command for every package of the module.
 func packages(t *testing.T) []pkg {
 	t.Helper()
+	testenv.NotShort(t)
 	cmd := exec.Command("go", "list", "-json=ImportPath,Dir,GoFiles,Imports", "./...")
 	cmd.Dir = "../.."
 	var stderr bytes.Buffer

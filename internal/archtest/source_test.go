@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 // parse reads the shipped files of a package and of the packages in its internal folder.
@@ -65,6 +67,7 @@ func TestDeterministicRoomsStartNothing(t *testing.T) {
 }
 
 func TestCoreRangesOverNoMap(t *testing.T) {
+	testenv.NotShort(t)
 	fset, files := parse(t, "raft")
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
 	conf := types.Config{Importer: importer.ForCompiler(fset, "source", nil)}

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/mod/zip"
+
+	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 const root = "../.."
@@ -25,6 +27,7 @@ func (f file) Open() (io.ReadCloser, error) { return os.Open(filepath.Join(root,
 // unpacked archive, the tree is the list.
 func files(t *testing.T) []zip.File {
 	t.Helper()
+	testenv.NotShort(t)
 	cmd := exec.Command("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard")
 	cmd.Dir = root
 	out, err := cmd.Output()

@@ -55,6 +55,7 @@ type outside struct {
 }
 
 func newOutside(t *testing.T) *outside {
+	testenv.NotShort(t)
 	o := &outside{t: t, dir: t.TempDir()}
 	cache, err := exec.Command("go", "env", "GOMODCACHE", "GOPROXY", "GOCACHE").Output()
 	if err != nil {

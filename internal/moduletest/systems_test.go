@@ -31,6 +31,7 @@ type listed struct {
 // packages lists the module with its tests, for a system, each package behind those that it imports.
 func packages(t *testing.T, system, arch string) (all []listed) {
 	t.Helper()
+	testenv.NotShort(t)
 	cmd := exec.Command("go", "list", "-deps", "-test", "-json=ImportPath,Dir,GoFiles,ImportMap,Standard,Module", "./...")
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "GOOS="+system, "GOARCH="+arch, "CGO_ENABLED=0")

@@ -16,6 +16,7 @@ import (
 	"testing/iotest"
 
 	"github.com/raftkv/raftkv/internal/fuzztest"
+	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 var servers = []string{"redis-6.2", "redis-7.0", "redis-7.4", "redis-8.8", "valkey-9.1"}
@@ -109,6 +110,7 @@ func TestFilesOfRealServers(t *testing.T) {
 }
 
 func TestEveryTruncationAndChangedByteIsReported(t *testing.T) {
+	testenv.NotShort(t)
 	file := fixture(t, "redis-8.8")
 	for i := range file {
 		if _, err := readAll(file[:i]); !errors.Is(err, ErrDamaged) {

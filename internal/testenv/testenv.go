@@ -22,6 +22,14 @@ func FullOnly(t testing.TB) {
 	}
 }
 
+// NotShort skips, under go test -short, a test that starts a process or takes long.
+func NotShort(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a process or takes long: run it without -short")
+	}
+}
+
 // Unavailable ends a test that this machine cannot run. Tier 1 skips it, unless
 // RAFTKV_TEST=strict as in .ci/run; tier 2 fails it.
 func Unavailable(t testing.TB, why string) {
@@ -48,6 +56,7 @@ func MemoryDir(t testing.TB) string {
 // tier 2 fails and names the Debian package to install.
 func Need(t testing.TB, tools ...string) {
 	t.Helper()
+	NotShort(t)
 	for _, tool := range tools {
 		if _, err := exec.LookPath(tool); err != nil {
 			Unavailable(t, tool+" is missing: apt-get install "+debianPackage(tool))

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/server/access"
 	"github.com/raftkv/raftkv/server/resp"
 	"github.com/raftkv/raftkv/server/resp/resptest"
@@ -159,6 +160,7 @@ func TestSmallLimitsBeforeAuth(t *testing.T) {
 
 // Connections are few, and a stranger must not hold them.
 func TestStrangersAreSentAway(t *testing.T) {
+	testenv.NotShort(t)
 	addr, _ := resptest.Start(t, resptest.NewMemory(), resp.Config{AuthTimeout: 2 * time.Second, Access: access.NewStore(resp.Catalog(), "secret", nil)})
 	k := newTalker(t, addr)
 	k.expect("+OK", "auth secret")

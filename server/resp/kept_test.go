@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/internal/memory"
+	"github.com/raftkv/raftkv/internal/testenv"
 	wire "github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/feed"
 	"github.com/raftkv/raftkv/server/resp"
@@ -73,6 +74,7 @@ func expectCharged(t *testing.T, what string, pool *memory.Pool, heapBefore, cha
 // No command, however many arguments it has or however often a transaction repeats it, keeps more than it is
 // charged or makes a reply that is out of proportion.
 func TestEveryCommandKeepsWhatItIsCharged(t *testing.T) {
+	testenv.NotShort(t)
 	pool := new(memory.Pool)
 	addr, s := resptest.Start(t, resptest.NewMemory(), resp.Config{Pool: pool, Feed: feed.New(feed.Config{Events: 1}, 0)})
 	admin := newTalker(t, addr)

@@ -17,6 +17,7 @@ import (
 const maxClients = "-ERR max number of clients reached"
 
 func TestAdministrationWorksAtTheClientLimit(t *testing.T) {
+	testenv.NotShort(t)
 	log := counting{lines: new(atomic.Int64)}
 	addr, s := resptest.Start(t, resptest.NewMemory(), resp.Config{Clients: 1, Log: slog.New(&log)})
 	newTalker(t, addr).expect("+PONG", "ping")

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/server/resp"
 	"github.com/raftkv/raftkv/server/resp/resptest"
 )
@@ -31,6 +32,7 @@ func TestShedClosesOnlyStalledClients(t *testing.T) {
 }
 
 func TestConnectionsAreRefusedUnderPressure(t *testing.T) {
+	testenv.NotShort(t)
 	addr, _ := resptest.Start(t, resptest.NewMemory(), resp.Config{MayConnect: func(open int) bool { return open == 0 }})
 	newTalker(t, addr).expect("+PONG", "ping")
 	if got := newTalker(t, addr).hear(); !strings.Contains(got, "max number of clients") {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/node"
 	"github.com/raftkv/raftkv/raft"
 	"github.com/raftkv/raftkv/server/resp"
@@ -77,6 +78,7 @@ func TestPanicFailsOnlyItsScriptOrTransaction(t *testing.T) {
 }
 
 func TestPanicDuringAnEditInPlaceDamagesTheState(t *testing.T) {
+	testenv.NotShort(t)
 	l := newBuggyLeader(t)
 	for from := 0; from < 250_000; from += 1000 {
 		fill := fmt.Sprintf("local a = {} for i = %d, %d do a[#a+1] = i a[#a+1] = i end redis.call('zadd','z',unpack(a))", from, from+999)

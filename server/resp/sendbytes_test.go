@@ -4,6 +4,8 @@ import (
 	"net"
 	"os"
 	"testing"
+
+	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 // neverWritable is a socket whose blocking writes all time out.
@@ -13,6 +15,7 @@ func (neverWritable) Write([]byte) (int, error) { return 0, os.ErrDeadlineExceed
 
 // A client that reads slowly frees some of the send buffer, but too little to wake the writer.
 func TestSlowReaderIsNotTakenForStalled(t *testing.T) {
+	testenv.NotShort(t)
 	nc, peer := net.Pipe()
 	defer nc.Close()
 	defer peer.Close()

@@ -313,6 +313,7 @@ func (c *counting) Enabled(context.Context, slog.Level) bool  { return true }
 func (c *counting) Handle(context.Context, slog.Record) error { c.lines.Add(1); return nil }
 
 func TestTooManyClients(t *testing.T) {
+	testenv.NotShort(t)
 	addr, s := resptest.Start(t, resptest.NewMemory(), resp.Config{Clients: 1})
 	first := dial(t, addr)
 	io.WriteString(first, "ping\r\n")

@@ -21,6 +21,7 @@ var (
 
 // Nothing that can happen within the small budgets breaks a rule.
 func TestSmall(t *testing.T) {
+	testenv.NotShort(t)
 	for _, b := range Small() {
 		t.Run(b.Name, func(t *testing.T) { try(t, b) })
 	}

@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/client"
+	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 // The first node identifies itself once, and then hangs.
 func TestRequestLeavesANodeThatHangs(t *testing.T) {
+	testenv.NotShort(t)
 	healthy, _ := testWriter(t)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

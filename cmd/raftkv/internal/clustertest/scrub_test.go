@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/internal/testenv"
 	"github.com/raftkv/raftkv/selftest"
 )
 
@@ -84,6 +85,7 @@ func (c *cluster) restartAll() {
 }
 
 func TestDamagedFilesAreRepairedUnderLoad(t *testing.T) {
+	testenv.NotShort(t)
 	run(t, 3, slowTicks, func(t *testing.T, c *cluster) {
 		for _, n := range c.nodes {
 			n.do("RAFT", "SNAPSHOT")

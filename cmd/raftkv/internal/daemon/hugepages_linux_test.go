@@ -104,6 +104,7 @@ func TestHeapGrowsWhereLargePagesMayBe(t *testing.T) {
 
 // Addresses are taken, not memory, also where they have been used before: Go would write zeros there.
 func TestHeapGrowsWithoutWriting(t *testing.T) {
+	testenv.NotShort(t)
 	bytes := growth(t)
 	if bytes > 256<<20 {
 		testenv.Unavailable(t, fmt.Sprintf("it would write to %d bytes, for large pages have %d here", 2*bytes, largePage()))

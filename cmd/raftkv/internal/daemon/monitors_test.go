@@ -17,6 +17,7 @@ import (
 
 // The dashboard and the alert rules ask for metrics that a node has, in words that Prometheus understands.
 func TestMonitorsKnowTheMetrics(t *testing.T) {
+	testenv.NotShort(t)
 	reg := measured(t).metrics()
 	descs := make(chan *prometheus.Desc, 1000)
 	reg.Describe(descs)

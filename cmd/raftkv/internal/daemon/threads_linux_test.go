@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/raftkv/raftkv/internal/testenv"
 )
 
 // TestMain lets the test binary be the daemon before it does anything else.
@@ -41,6 +43,7 @@ func tellThreads() {
 // The daemon starts over once, in the same process, with lazy timers for all its
 // threads, and runs more goroutines than there are processors, unless it is told how many. SIGHUP ends it at no time.
 func TestThreadsOfTheDaemon(t *testing.T) {
+	testenv.NotShort(t)
 	tell := func(env ...string) []string {
 		c := exec.Command(os.Args[0], "serve", "--config", "x")
 		c.Env = append(os.Environ(), append(env, "TEST_AS=threads")...)
