@@ -147,7 +147,7 @@ func TestDirectoryThatExhaustsTheReleaseOpensWithMoreMemory(t *testing.T) {
 	})
 	n.Kill()
 
-	resize(2 << 30)
+	resize(1 << 30)
 	c.Bin = binary
 	startAll(t, c)
 	if got := do(t, n, "EVAL", "return redis.call('XPENDING', 'events', ARGV[1])[1]", "0", fmt.Sprint(groups-1)); got != fmt.Sprint(entries) {

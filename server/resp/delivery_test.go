@@ -18,11 +18,19 @@ import (
 	"github.com/raftkv/raftkv/statemachine"
 )
 
+// hears expects these replies in order. One that starts with "?" may be missing, and must not be the last.
 func (k *talker) hears(want ...string) {
 	k.t.Helper()
-	for _, w := range want {
-		if got := k.hear(); got != w {
-			k.t.Fatalf("heard %q, want %q", got, w)
+	for ; len(want) > 0; want = want[1:] {
+		got := k.hear()
+		if optional, is := strings.CutPrefix(want[0], "?"); is {
+			if got == optional {
+				continue
+			}
+			want = want[1:]
+		}
+		if got != want[0] {
+			k.t.Fatalf("heard %q, want %q", got, want[0])
 		}
 	}
 }
@@ -78,7 +86,7 @@ func TestOwnInvalidationsPrecedeLaterReplies(t *testing.T) {
 			want     []string
 		}{
 			{"get K; set K 1; echo a", []string{"_", "+OK", invalidated, "a"}},
-			{"set K 2; get K", []string{"+OK", "2"}},
+			{"set K 2; get K", []string{"+OK", "?" + invalidated, "2"}}, // a key that changed during a read may have stayed tracked
 			{"set K 3; get K; del K; exists K", []string{"+OK", invalidated, "3", ":1", invalidated, ":0"}},
 			{"multi; rpush K x y; exec; llen K", []string{"+OK", "+QUEUED", "[:2]", invalidated, ":2"}},
 			{"lpop K; llen K", []string{"x", invalidated, ":1"}},

@@ -81,8 +81,8 @@ func TestMemoryLimitCoversWhatAScriptHoldsIndirectly(t *testing.T) {
 		runtime.GC()
 		before := memoryInUse()
 		got := eval(&e, source, Run{Limits: Limits{Memory: limit}}, m)
-		// Go doubles a stack when it grows.
-		if used := m.inUse - before; !strings.Contains(got, tooMuchMemory) || used > 2*limit {
+		// Go doubles a stack when it grows, and the race detector makes frames larger.
+		if used := m.inUse - before; !strings.Contains(got, tooMuchMemory) || used > 3*limit {
 			t.Errorf("%s: %d KiB in use with a limit of %d KiB, reply %.100q", name, used>>10, limit>>10, got)
 		}
 	}
