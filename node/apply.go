@@ -17,7 +17,7 @@ type Saver interface {
 	Begin(meta raft.SnapshotMeta)
 	// Room tells whether Put may be called.
 	Room() bool
-	// Part is an empty part to fill, with room for about max bytes: new, or one that was written.
+	// Part is an empty part to fill, with a capacity of about max bytes: new, or one that was written.
 	Part(max int) []byte
 	// Put hands over the next part, which belongs to the Saver.
 	Put(part []byte, last bool)
@@ -303,7 +303,7 @@ func (a *Applier) freeze() error {
 // Freezing tells whether a frozen view is being encoded, so that Step has work.
 func (a *Applier) Freezing() bool { return a.frozen }
 
-// Step encodes about max bytes more of the frozen view, if the Saver has room,
+// Step encodes about max bytes more of the frozen view, if the Saver accepts another part,
 // and tells whether it did.
 func (a *Applier) Step(max int) bool {
 	if !a.frozen || a.damaged != nil || !a.saver.Room() {

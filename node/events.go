@@ -66,7 +66,7 @@ type Packet struct {
 	Bytes []byte
 }
 
-// Overflow tells of a packet for which the inbox had no room: it is refused aloud.
+// Overflow reports a packet that arrived at a full inbox. Its sender gets a refusal.
 type Overflow struct{ Refusal Refusal }
 
 // Unsent tells that a packet surely was not and will not be written.
@@ -98,7 +98,7 @@ type Heard struct {
 }
 
 // Space tells whether the disk is short of space. Low: leaders hear of it, and
-// refuse writes that would need more once too few voters have room. Full: it takes no commands at all, only what elections
+// refuse writes that would need more once too few voters have free space. Full: it takes no commands at all, only what elections
 // and membership need.
 type Space struct{ Low, Full bool }
 

@@ -21,7 +21,7 @@ import (
 //	readTell :       item = id reason index
 //	probe    :       item = id term
 //	probeReply :     item = id index
-//	report   :       item = index level hash(16), see compare.go; boot is the sender's
+//	report   :       item = index level hash(16), see verifier.go; boot is the sender's
 //	clock    : flags askedAt wall now base, see clockexchange.go
 //	health   : good(1) priority, see health.go; boot is the sender's
 //
@@ -222,7 +222,7 @@ func (d *packetReader) reply() Reply {
 	return p
 }
 
-// Refusal is what the inbox keeps of a packet for which it has no room.
+// Refusal is what the inbox keeps of a packet that arrived while it was full.
 type Refusal struct {
 	To   raft.NodeID
 	kind packetKind

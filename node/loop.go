@@ -22,7 +22,7 @@ type Loop struct {
 	empty   *batch
 }
 
-// ErrNoRoom means that the inbox has no room for requests at present: none was taken.
+// ErrNoRoom means that the inbox is full: no request was taken.
 var ErrNoRoom = errors.New("no room for requests")
 
 // Assemble makes Loop and Applier of a node that starts from what its disk

@@ -20,7 +20,7 @@ type Metrics struct {
 	WriteNanos     atomic.Uint64 // time that they took
 	Messages       atomic.Uint64 // handed to the network
 	Received       atomic.Uint64 // messages taken from peers
-	Dropped        atomic.Uint64 // messages of peers that found no room in the inbox
+	Dropped        atomic.Uint64 // messages of peers that were dropped because the inbox was full
 	Forwarded      atomic.Uint64 // commands sent to a leader
 	Served         atomic.Uint64 // commands of other nodes that were proposed here
 	ServedRefused  atomic.Uint64 // commands and reads of other nodes that were refused
@@ -29,7 +29,7 @@ type Metrics struct {
 	Refused        atomic.Uint64 // requests answered "not applied"
 	Unknown        atomic.Uint64 // requests answered "unknown"
 	Retried        atomic.Uint64 // attempts that surely did nothing and were made again
-	Busy           atomic.Uint64 // requests refused for want of room
+	Busy           atomic.Uint64 // requests refused because of overload
 	TimeEntries    atomic.Uint64 // entries proposed only to let time pass
 	ClockStarts    atomic.Uint64 // times that log time was set from wall clocks, because no running log clock was found
 	Snapshots      atomic.Uint64 // saved

@@ -107,7 +107,7 @@ func (n *Node) Connect(s Sink) *Conn {
 }
 
 // Submit takes all of the requests, in order, or none and an error: then they
-// surely did nothing. It waits while the node has no room. The slice may be
+// surely did nothing. It waits while the inbox is full. The slice may be
 // used again afterwards, the data may not. One goroutine calls it.
 func (c *Conn) Submit(ctx context.Context, requests []Request) error {
 	if len(requests) == 0 {

@@ -67,7 +67,7 @@ type Ran struct {
 	// Result is the client's if there is no Entry, because the script changed nothing.
 	Result []byte
 	// Prepare, instead of Entry and Result, is a command that must be applied before the script runs again:
-	// it makes room in a cache. Only the first script of a run may have one, and the run ends with it.
+	// it evicts keys. Only the first script of a run may have one, and the run ends with it.
 	Prepare []byte
 	// Panic is set if the script panicked. Entry or Result then has its error reply.
 	Panic *Panic
@@ -95,7 +95,7 @@ type Snapshots interface {
 
 // Network carries messages to other nodes. Its methods never block.
 type Network interface {
-	// Send queues messages; one that finds no room or no connection is dropped.
+	// Send queues messages. It drops them if the queue is full or the peer is disconnected.
 	Send(ms []raft.Message)
 	// SendPacket queues bytes for the node of the same place on another machine
 	// (forwarded requests and their replies). An error means that no byte of it

@@ -200,10 +200,10 @@ var nodeMutants = []mutant{
 	{"ready before catching up", "a node is ready only once it has applied what the leader had committed", "node/replica.go", []edit{
 		{"	ready := r.trackCatchUp(inTouch) && serves", "	ready := serves"},
 	}, []string{"node TestNotReadyUntilTheLeadersCommitIsApplied"}},
-	{"a state that differs from the majority goes on", "a minority against an agreeing majority stops", "node/compare.go", []edit{
+	{"a state that differs from the majority goes on", "a minority against an agreeing majority stops", "node/verifier.go", []edit{
 		{"case most >= need && own.hash != right:", "case false && own.hash != right:"},
 	}, []string{"node TestDivergedMinorityStops"}},
-	{"half of the voters are a majority", "a majority of all voters, not of those that answered", "node/compare.go", []edit{
+	{"half of the voters are a majority", "a majority of all voters, not of those that answered", "node/verifier.go", []edit{
 		{"	need, missing, most := len(voters)/2+1, 0, 0", "	need, missing, most := len(voters)/2, 0, 0"},
 	}, []string{"node TestDivergedMinorityStops"}},
 	{"entries without a ticket are applied at another time", "the state hash is equal at equal index", "node/apply.go", []edit{
