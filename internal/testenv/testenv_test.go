@@ -37,6 +37,7 @@ func run(f func(testing.TB)) *recorder {
 }
 
 func TestTiers(t *testing.T) {
+	NotShort(t)
 	missing := func(t testing.TB) { Need(t, "sh", "no-such-tool-at-all") }
 	t.Setenv("RAFTKV_TEST", "")
 	if r := run(missing); r.ended != "skip" || !strings.Contains(r.text, "no-such-tool-at-all") {
